@@ -1,4 +1,5 @@
-//! Counts the allocations of a piece of code on its own thread (C-6).
+//! Counts the allocations that a piece of code makes on the current thread. The suite uses this to
+//! check that reading a delivery count allocates nothing (C-6).
 #![expect(unsafe_code, reason = "an allocator needs unsafe code")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -14,7 +15,8 @@ thread_local! {
 }
 
 fn increment() {
-    // The counter no longer exists while a thread exits. Nobody reads it then.
+    // `try_with` fails while a thread exits, because its counter is gone. That is harmless, since
+    // nobody reads the counter then.
     let _ = COUNT.try_with(|count| count.set(count.get() + 1));
 }
 

@@ -1,4 +1,8 @@
-//! What the suite needs from a broker.
+//! The trait through which the conformance suite uses a broker. Each tested broker implements it.
+//!
+//! A *case* tests one delivery rule, and a *trial* is one run of a case on one broker. To *release*
+//! a message is to return it to its queue. A *native* limit is a delivery limit that the broker
+//! applies, rather than the host.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,8 +14,8 @@ use pumphouse_broker_common::Broker;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{Sink, Source};
 
-/// A broker in one trial. The first methods tell hosts how to use it. With the others, a case uses
-/// it as another program would.
+/// Gives one trial access to a broker. The first methods supply the configuration of the trial's
+/// hosts. The other methods let a case use the broker directly, as another program would.
 ///
 /// A "queue" is whatever can be both published to and received from, such as a topic with one
 /// subscription.
@@ -25,11 +29,12 @@ pub trait Backend: Send + Sync {
         String::new()
     }
 
-    /// The keys of a subscription that reads one of these queues: `source`, and `native` if the
-    /// host must know it. The host must not create anything.
+    /// Returns the lines of TOML for a subscription that reads the queue with this role: `source`,
+    /// and also `native` if the host must know the queue's own delivery limit. These lines must not
+    /// make the host create anything.
     fn source_keys(&self, names: &QueueNames, role: Role) -> String;
 
-    /// The value of `dead_letter` for this queue, as an inline table. The queue may be missing.
+    /// The value of `dead_letter` for this queue, as an inline table. The queue need not exist.
     fn sink_value(&self, queue: &str) -> String;
 
     /// The value of `grants.publish.NAME` for this queue, as an inline table.
@@ -42,7 +47,8 @@ pub trait Backend: Send + Sync {
         names.of(Role::Source)
     }
 
-    /// Creates the source, both destinations, and the extras in `options`.
+    /// Creates the source and the two destinations for rejected messages, with the properties that
+    /// the options ask for.
     async fn create(&self, names: &QueueNames, _options: QueueOptions) -> Result<()> {
         for role in [Role::Source, Role::DeadLetter, Role::Invalid] {
             self.create_queue(&names.of(role)).await?;
@@ -50,13 +56,14 @@ pub trait Backend: Send + Sync {
         Ok(())
     }
 
-    /// Creates one queue. Hosts may already try to publish to it.
+    /// Creates one queue. Running hosts may already be trying to publish to it.
     async fn create_queue(&self, queue: &str) -> Result<()>;
 
     /// Whether a queue exists.
     async fn exists(&self, queue: &str) -> Result<bool>;
 
-    /// Opens a queue for receiving. It must not receive more messages than a request asks for.
+    /// Opens a queue for receiving. The reader must not fetch more messages than a request asks
+    /// for.
     async fn reader(&self, queue: &str) -> Result<Arc<dyn Source>>;
 
     /// Opens the source with the settings that a host would use.
@@ -70,7 +77,8 @@ pub trait Backend: Send + Sync {
     /// Counts the messages of a queue, including leased and delayed ones.
     async fn depth(&self, queue: &str) -> Result<u64>;
 
-    /// How long [`depth`](Self::depth) waits for a consistent count. It extends the time limits.
+    /// How long [`depth`](Self::depth) waits for a consistent count. The suite extends its own time
+    /// limits accordingly.
     fn depth_delay(&self) -> Duration {
         Duration::ZERO
     }
@@ -92,7 +100,8 @@ pub trait Backend: Send + Sync {
         Ok(())
     }
 
-    /// Cuts the connections of all hosts, if leases last as long as those.
+    /// Ends all leases by cutting the hosts' connections. Implement this only if the broker's
+    /// leases last as long as a connection, instead of expiring.
     async fn end_leases(&self) {}
 
     /// Reads the settings of the source.
@@ -105,13 +114,14 @@ pub trait Backend: Send + Sync {
         None
     }
 
-    /// The number of calls that hosts made about messages so far, by operation.
+    /// The number of requests that hosts have sent to the broker so far, by operation. Periodic
+    /// requests that concern no message, such as heartbeats, are left out.
     fn calls(&self) -> BTreeMap<String, u64> {
         BTreeMap::new()
     }
 
-    /// Makes the next calls of hosts about a queue fail on the network. Returns `false` if that
-    /// isn't possible. The suite then simulates the failure inside the host.
+    /// Makes the hosts' next requests about a queue fail on the network. Returns `false` if this
+    /// backend can't do that. The suite then simulates the failure inside the host.
     fn inject(&self, _fault: Fault, _queue: &str, _times: u64) -> bool {
         false
     }
@@ -121,26 +131,28 @@ pub trait Backend: Send + Sync {
         Ok(None)
     }
 
-    /// Sends messages to the source with a client that others wrote, and returns them. Together,
-    /// they have everything that the protocol can carry. Returns none if there is no such client.
+    /// Sends sample messages to the source with a third-party client, and returns them. Together,
+    /// the samples use every feature that the protocol can carry. Returns an empty list if there is
+    /// no such client.
     async fn send_samples(&self, _names: &QueueNames) -> Result<Vec<Sample>> {
         Ok(Vec::new())
     }
 
-    /// Reads the source with that client, after the `count` samples were redriven to it. Omits the
-    /// originals, if the broker keeps those.
+    /// Reads the source with the client of `send_samples`, after the `count` samples were redriven
+    /// there. Returns only the redriven messages, even if the broker also keeps the originals.
     async fn read_samples(&self, _names: &QueueNames, _count: usize) -> Result<Vec<Sample>> {
         Ok(Vec::new())
     }
 
-    /// Counts the [allocations](crate::count_allocations) when a source reads a delivery count
-    /// from a response. `None` if it has no responses to read.
+    /// Returns the number of [allocations](crate::count_allocations) that a source makes to read a
+    /// delivery count from the broker's response. `None` if the source has no such step.
     ///
     /// # Errors
-    /// The count wasn't read.
+    /// The source failed to read the count, or read a wrong one.
     async fn allocations_of_counting(&self) -> Result<Option<u64>>;
 
-    /// Whether the broker moved a message of the source to a queue that nobody configured.
+    /// Whether the broker has moved a message from the source to a dead-letter queue that the
+    /// broker created itself.
     async fn has_moved(&self, _names: &QueueNames) -> Result<bool> {
         Ok(false)
     }
@@ -202,8 +214,8 @@ pub struct QueueOptions {
     pub has_short_lease: bool,
     /// Whether the source doesn't count deliveries.
     pub without_counter: bool,
-    /// Whether jobs redrive the dead letters. The destinations then need to pass the host's checks,
-    /// and the source must have no other reader.
+    /// Whether the case redrives the dead letters. The destinations must then pass the checks that
+    /// the host makes before a redrive, and the source must have no other reader.
     pub is_redriven: bool,
 }
 
@@ -238,7 +250,8 @@ pub enum Fault {
 pub struct Operations {
     /// Receives messages.
     pub receive: &'static str,
-    /// The calls that one delivery takes, as the table shows them.
+    /// The requests that one delivery takes, as the table of results shows them, such as `1
+    /// ReceiveMessage`.
     pub delivery: &'static str,
     /// Releases a message.
     pub release: &'static str,
@@ -248,8 +261,8 @@ pub struct Operations {
     pub publish: &'static str,
 }
 
-/// A message as another client sees it: the names and values of its headers and its other parts,
-/// such as `(body)`. A value's text must also show its type.
+/// A message as a third-party client sees it, as pairs of name and value. There is a pair for each
+/// header, and for each other part, such as `(body)`. The text of a value must also show its type.
 pub type Sample = Vec<(String, String)>;
 
 /// A dead letter as another program sees it.

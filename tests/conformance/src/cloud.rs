@@ -1,4 +1,5 @@
-//! A run in someone's cloud account, which must leave nothing behind. See ADR 99.
+//! Keeps track of the queues and other resources that the suite creates in a real cloud account, so
+//! that a run leaves nothing behind (ADR 99).
 
 use std::fmt::Debug;
 use std::hash::{BuildHasher, RandomState};
@@ -16,7 +17,7 @@ const REMOVE_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_REMOVE_ATTEMPTS: u32 = 4;
 const RETRY_DELAY: Duration = Duration::from_secs(3);
 
-/// What the trials of [`Suite::run_in_cloud`](crate::Suite::run_in_cloud) share.
+/// The state that all trials of [`Suite::run_in_cloud`](crate::Suite::run_in_cloud) share.
 pub struct CloudRun {
     prefix: String,
     skipped: &'static [(&'static str, &'static str)],
@@ -26,7 +27,8 @@ pub struct CloudRun {
 }
 
 impl CloudRun {
-    /// `skipped` has the title of each case that can't run, and the reason.
+    /// Creates a run with a random prefix for its resources. `skipped` has the title of each case
+    /// that can't run in the cloud, and the reason.
     #[must_use]
     pub fn new(skipped: &'static [(&'static str, &'static str)]) -> Arc<Self> {
         let random = RandomState::new().hash_one(std::process::id()) >> 16;
@@ -38,7 +40,7 @@ impl CloudRun {
         })
     }
 
-    /// The names of all resources start with it.
+    /// The prefix with which the names of all this run's resources start.
     pub fn prefix(&self) -> &str {
         &self.prefix
     }
@@ -55,7 +57,8 @@ impl CloudRun {
         self.is_stopped.send_replace(true);
     }
 
-    /// Call it inside a runtime. Further signals don't interrupt the removal.
+    /// Stops the run on `SIGINT`, `SIGTERM` or `SIGHUP`. Further signals don't interrupt the
+    /// removal of resources. Must be called inside a Tokio runtime.
     pub(crate) fn stop_on_signals(self: &Arc<Self>) -> Result<()> {
         for kind in [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()] {
             let (mut signals, run) = (signal(kind)?, self.clone());
@@ -87,11 +90,12 @@ impl CloudRun {
     }
 }
 
-/// The resources that one trial has created. It removes only these, and never searches for others.
+/// The resources that one trial has created. The trial removes only these, and never searches the
+/// account for others.
 pub struct Resources<R> {
     run: Arc<CloudRun>,
     created: Mutex<Vec<R>>,
-    /// Each creation holds a read lock.
+    /// Each creation holds a read lock, so that `remove_all` can wait for them with a write lock.
     creations: Arc<RwLock<()>>,
 }
 
@@ -102,8 +106,9 @@ impl<R: Clone + Debug + PartialEq> Resources<R> {
         Self { run, created: Mutex::default(), creations: Arc::default() }
     }
 
-    /// Records the resources, and then runs their creation. That continues if the trial is
-    /// cancelled, because a cancelled request could take effect after the removal.
+    /// Records the resources, and then runs `creation`. The creation continues even if the trial is
+    /// cancelled. A cancelled request could take effect after the cleanup, and leave its resource
+    /// behind.
     ///
     /// # Errors
     /// The creation failed or timed out.
@@ -123,7 +128,8 @@ impl<R: Clone + Debug + PartialEq> Resources<R> {
         let task = tokio::spawn(async move {
             let result = timeout(CREATE_TIMEOUT, creation).await;
             if !matches!(result, Ok(Ok(()))) {
-                // The resource may exist without being visible yet.
+                // The resource may exist without being visible yet. Wait, so that the cleanup finds
+                // it.
                 sleep(RETRY_DELAY).await;
             }
             drop(guard);
@@ -132,13 +138,14 @@ impl<R: Clone + Debug + PartialEq> Resources<R> {
         task.await?.context("creating resources")?
     }
 
-    /// Call it if the trial has removed a resource itself.
+    /// Takes a resource off the list, after the trial has removed it itself.
     pub fn forget(&self, resource: &R) {
         self.created.lock().retain(|other| other != resource);
     }
 
-    /// Removes the newest resource first. `remove` must accept one that doesn't exist. If it keeps
-    /// failing, the run stops, so that no more are left behind.
+    /// Removes all resources, the newest first. `remove` must succeed for a resource that doesn't
+    /// exist. If a removal keeps failing, the whole run stops, so that no more resources are left
+    /// behind.
     pub async fn remove_all<F: Future<Output = Result<()>>>(&self, remove: impl Fn(R) -> F) {
         let _guard = self.creations.write().await;
         let mut created = std::mem::take(&mut *self.created.lock());

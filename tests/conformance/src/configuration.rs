@@ -1,4 +1,5 @@
-//! Describes a broker to the cases.
+//! Describes a broker's features to the cases of the conformance suite. A *trial* is one run of a
+//! case on one configuration.
 
 use std::time::Duration;
 
@@ -9,13 +10,14 @@ use std::time::Duration;
 pub struct Configuration {
     /// The name in the table and in the names of trials.
     pub name: &'static str,
-    /// What the name of each queue must end in.
+    /// The suffix that each queue's name must have, such as `.fifo`.
     pub queue_suffix: &'static str,
     /// Whether a queue drops a second message with the same deduplication id.
     pub deduplicates: bool,
     /// Whether a queue can delay a message that is published to it.
     pub delays_messages: bool,
-    /// Whether there is no body encoding that could be invalid.
+    /// Whether every message can be decoded, because the broker has no body encoding that could be
+    /// invalid.
     pub decodes_everything: bool,
     /// Whether a host can't publish to the source, because its messages need an envelope.
     pub needs_envelope: bool,
@@ -25,7 +27,8 @@ pub struct Configuration {
     pub trims_numbers: bool,
     /// The number of headers to test: the broker's maximum, if it has one.
     pub max_headers: usize,
-    /// The size in bytes of the largest message, if its dead letter is never shortened.
+    /// The maximum size of a message in bytes, for a broker that takes even such a message's dead
+    /// letter without shortening the description. `None` for other brokers.
     pub max_unshortened_bytes: Option<usize>,
     /// What the broker does with a delivery limit on a queue.
     pub delivery_limit: DeliveryLimit,
@@ -42,8 +45,9 @@ pub struct Configuration {
     pub republishes: bool,
     /// The shortest possible lease.
     pub min_lease: Duration,
-    /// A request that is this late may time out, or outlast a short lease. If a delivery count is
-    /// then too high, the trial runs once more.
+    /// The lateness at which a request to the broker counts as a stall. Such a request may time
+    /// out, or outlast a short lease. If a delivery count is too high after a stall, the trial runs
+    /// once more.
     pub min_stall: Duration,
     /// Whether an ordered source withholds a message after its lease expired. Cases about expired
     /// leases then send a message without an ordering key.
@@ -83,7 +87,7 @@ impl Configuration {
         }
     }
 
-    /// The native delivery limit closest to `requested`.
+    /// Returns the closest delivery limit to `requested` that the broker's queues accept.
     pub(crate) fn native_limit(self, requested: u32) -> u32 {
         requested.max(self.min_delivery_limit)
     }
@@ -102,7 +106,7 @@ impl Configuration {
 pub enum DeliveryLimit {
     /// Its queues have no limit.
     None,
-    /// Nothing. Only other clients apply the limit.
+    /// The broker does nothing. It stores the limit, but only other clients apply it.
     Advisory,
     /// It moves the message to another queue.
     Moves,

@@ -1,5 +1,5 @@
-//! A broker that passes everything to a real one, but lets a case make its sinks and its readers
-//! of dead letters fail.
+//! Wraps a real broker, so that a case can simulate failures. The wrapper can break *sinks*, which
+//! publish messages, and the readers with which redrive jobs receive dead letters.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -18,13 +18,13 @@ use crate::wrappers::{FaultySink, RecordingSource, SinkFaults, SourceFaults};
 /// The failures to simulate in one host.
 #[derive(Default)]
 pub(crate) struct Faults {
-    /// For the sources with which jobs read dead letters.
+    /// The failures of the sources with which redrive jobs read dead letters.
     pub(crate) readers: Arc<SourceFaults>,
     sinks: Mutex<HashMap<String, Arc<SinkFaults>>>,
 }
 
 impl Faults {
-    /// For all sinks that publish to this queue.
+    /// Returns the failures that apply to all sinks that publish to this queue.
     pub(crate) fn sink(&self, queue: &str) -> Arc<SinkFaults> {
         self.sinks.lock().entry(queue.to_owned()).or_default().clone()
     }
@@ -110,7 +110,8 @@ impl Connection for FaultyConnection {
         sink: &'a Endpoint,
     ) -> BoxFuture<'a, Result<Arc<dyn Sink>, OpenError>> {
         Box::pin(async {
-            // A case may need a missing destination, and the embedded broker would create it.
+            // Never create the destination. Some cases need it to be missing, and the embedded
+            // broker would create it by default.
             let mut sink = sink.clone();
             if sink.provision == Provision::Create {
                 sink.provision = Provision::Assume;

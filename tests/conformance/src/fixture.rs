@@ -1,4 +1,5 @@
-//! The queues of one trial, and the hosts that read them.
+//! Gives a conformance case its queues, and the hosts that read them. Each *trial* (one run of a
+//! case on one broker) has its own fixture. A *copy* is a dead letter.
 
 use std::fmt::{Debug, Write};
 use std::future::Future;
@@ -88,7 +89,7 @@ impl Fixture {
         self.0.stalls.clone()
     }
 
-    /// Keeps only the first.
+    /// Records that a delivery count was too high. Only the trial's first such error is kept.
     pub(crate) fn record_high_count(&self, error: CountTooHigh) {
         self.0.high_count.get_or_init(|| error);
     }
@@ -176,8 +177,9 @@ impl Queues {
         Host::start(self, options).await
     }
 
-    /// Sends a command for the guest. The tag names the message and is also its ordering key, so
-    /// messages of a case don't wait for each other on ordered sources.
+    /// Sends a message whose body is a command for the test handler. The tag names the message and
+    /// is also its ordering key, so the messages of a case don't wait for each other on ordered
+    /// sources.
     pub(crate) async fn send(&self, tag: &str, command: Value) -> Result<()> {
         self.send_keyed(tag, tag, command).await
     }
@@ -223,7 +225,8 @@ impl Queues {
         self.backend().sink(&self.queue(role)).await.context("opening a destination")
     }
 
-    /// Opens a queue for the case itself, without the proxy.
+    /// Opens a queue for the case itself, bypassing the proxy that counts and breaks the hosts'
+    /// requests.
     pub(crate) async fn direct_source(&self, role: Role) -> Result<Arc<dyn Source>> {
         let source = self.backend().reader(&self.queue(role)).await;
         let source = source.context("opening a queue without the proxy")?;
@@ -255,7 +258,8 @@ impl Queues {
         }
     }
 
-    /// Removes `number` messages from a destination, and checks that no others are left.
+    /// Removes and returns `number` messages from a destination, and checks that no others are
+    /// left.
     pub(crate) async fn take_copies(&self, role: Role, number: usize) -> Result<Vec<Delivery>> {
         let source = self.direct_source(role).await?;
         let started = Instant::now();
@@ -273,7 +277,7 @@ impl Queues {
         Ok(copies)
     }
 
-    /// Removes the only copy from a destination.
+    /// Removes and returns the only message of a destination.
     pub(crate) async fn take_copy(&self, role: Role) -> Result<Delivery> {
         self.take_copies(role, 1).await?.pop().context("no copy")
     }
@@ -283,7 +287,8 @@ impl Queues {
         format!("{}-{reads:?}", self.names.prefix).to_lowercase()
     }
 
-    /// The key under which hosts count a message's unfinished calls.
+    /// The store's key under which hosts count the calls for this message that a crash has
+    /// interrupted.
     pub(crate) fn suspect_key(&self, reads: Role, message_id: &str) -> Key {
         let scope = format!("test/{0}/test/{0}", self.subscription(reads)).into();
         Key { kind: KeyKind::Suspect, scope, name: message_id.to_owned() }
@@ -329,7 +334,7 @@ pub(crate) async fn receive_and_ack(source: &dyn Source, wait: Duration) -> Resu
     Ok(received)
 }
 
-/// Settles one delivery, and fails if the broker doesn't confirm it.
+/// Acknowledges or releases one delivery, and fails if the broker doesn't confirm that.
 pub(crate) async fn settle(source: &dyn Source, delivery: &Delivery, action: Action) -> Result<()> {
     let settlement = Settlement { receipt: delivery.receipt.clone(), action };
     for answer in source.settle(vec![settlement]).await {

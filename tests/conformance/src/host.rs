@@ -1,4 +1,8 @@
-//! The host of a trial, with what it has recorded.
+//! Runs a real host for a conformance case, and records its calls, events and logs. The case can
+//! also make the host's requests to the broker fail.
+//!
+//! The *pump* is the loop that receives a subscription's messages and calls its handler. To
+//! *settle* a message is to acknowledge it, or to *release* it back to its source.
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -27,7 +31,8 @@ use crate::stalls::Stalls;
 use crate::workers::Workers;
 use crate::wrappers::{RecordingSource, SourceFaults};
 
-/// How long a call may take. Short leases would otherwise abort calls on a busy machine.
+/// The time limit of a call in the sandbox. It replaces the configured deadline, which is tiny in
+/// cases with short leases, and would abort calls on a busy machine.
 const DEADLINE: Duration = Duration::from_secs(60);
 
 pub(crate) struct Host {
@@ -65,7 +70,8 @@ impl Host {
 
         let source_faults = Arc::<SourceFaults>::default();
         if options.loses_first_response {
-            // The proxy picks a stream's rules when it opens, so the rule must exist before.
+            // The proxy picks the rules for a stream when the stream opens, so this fault must be
+            // set up before the host starts.
             inject(queues, Fault::LostResponse, Role::Source, 1, &source_faults.drop_responses);
         }
 
@@ -92,7 +98,7 @@ impl Host {
         let source = timeout(TIMEOUT, sources.recv()).await.ok().flatten();
         let source =
             source.with_context(|| format!("not started: {:?}", runtime.subscriptions().list()))?;
-        // The pump starts right after it was customized.
+        // `Recording::attach` sends the source just before the pump starts, so wait for the start.
         let has_started = |status: &SubscriptionStatus| {
             !matches!(status.condition, Condition::Starting | Condition::Waiting)
         };
@@ -141,11 +147,12 @@ impl Host {
         }
     }
 
-    /// Takes the result of a check that holds only if these messages have exact counts. If it has
-    /// failed and a count is too high, the case continues, and the trial fails at its end. See
-    /// [`crate::retry`].
+    /// Handles the result of a check that assumes exact delivery counts for the messages with these
+    /// tags. If the check has failed and one of their counts is too high, this returns `Ok`, so the
+    /// case continues. The trial then fails at its end, or runs again (see [`crate::retry`]).
     ///
-    /// Never pass a check that a message has arrived or still exists.
+    /// Never use this for a check that a message has arrived or still exists. A retry could hide a
+    /// lost message.
     pub(crate) fn check_count(&self, tags: &[&str], check: Result<()>) -> Result<()> {
         let Err(error) = check else { return Ok(()) };
         let call = tags.iter().find_map(|tag| self.calls.find_high_count(tag));
@@ -158,7 +165,7 @@ impl Host {
         Ok(())
     }
 
-    /// What was logged about the subscription since this host started.
+    /// Returns the lines that were logged about the subscription since this host started.
     pub(crate) fn logs(&self) -> Vec<Line> {
         logs::lines_of(&self.name).split_off(self.earlier_lines)
     }
@@ -189,8 +196,9 @@ impl Host {
         wait_until(&what, || self.events.count(prefix) >= times).await
     }
 
-    /// Call this before waiting for a lease to expire. If leases never do, it waits until the
-    /// condition is true, and then cuts the host's connections.
+    /// Call this before waiting for a lease to expire. On a broker whose leases never expire, it
+    /// waits until the condition is true, and then ends them by cutting the host's connections. On
+    /// other brokers, it does nothing.
     pub(crate) async fn end_leases_when(&self, condition: impl FnMut() -> bool) -> Result<()> {
         let fixture = &self.queues.fixture;
         if !fixture.configuration().leases_expire {
@@ -200,7 +208,8 @@ impl Host {
         Ok(())
     }
 
-    /// Like [`Self::end_leases_when`], after this many settlements, also lost or failed ones.
+    /// Like [`Self::end_leases_when`], but waits until the host has tried this many settlements.
+    /// Lost and failed ones count too.
     pub(crate) async fn end_leases_after(&self, settlements: usize) -> Result<()> {
         self.end_leases_when(|| self.source.settled().len() >= settlements).await
     }
@@ -216,7 +225,7 @@ impl Host {
         inject(&self.queues, Fault::Publish, role, times, &faults.refuse);
     }
 
-    /// Makes the next publishes to a queue succeed without a confirmation.
+    /// Makes the next publishes reach their queue, but loses the confirmations.
     pub(crate) fn lose_confirmations(&self, role: Role, times: usize) {
         let faults = self.faults.sink(&self.queues.queue(role));
         inject(&self.queues, Fault::Confirmation, role, times, &faults.unconfirmed);
@@ -261,7 +270,8 @@ impl Host {
     }
 }
 
-/// Makes the next calls of a kind fail: on the network, or else with a wrapper's counter.
+/// Makes the next `times` requests of a kind fail. They fail on the network if the backend supports
+/// that. Otherwise this sets `counter`, which makes a wrapper inside the host fail them.
 fn inject(queues: &Queues, fault: Fault, role: Role, times: usize, counter: &AtomicUsize) {
     if !queues.fixture.backend().inject(fault, &queues.queue(role), times as u64) {
         counter.store(times, Ordering::SeqCst);
@@ -290,7 +300,7 @@ fn read_config(
     Ok(config)
 }
 
-/// Records what a subscription does.
+/// Wraps a subscription's source and handlers as it starts, to record what they do.
 struct Recording {
     name: String,
     options: HostOptions,
@@ -328,8 +338,9 @@ impl Recording {
         subscription.observer = self.events.clone();
         subscription.limits.extend(self.options.limits.iter().cloned());
 
-        // A configuration can't set these times, and its defaults would make the cases slow.
-        // With batches, the configuration's lease is the one under test (B-8).
+        // A configuration file can't set these times, and the defaults would make the cases slow.
+        // Cases with batches keep the lease that the host has computed, because they test that
+        // lease (B-8).
         if self.options.batch.is_none() {
             subscription.settings.lease = self.options.lease();
         }

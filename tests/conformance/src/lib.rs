@@ -20,10 +20,13 @@
 //! `tests/own_broker` is a complete example. A broker in this repository calls [`run_with_table`]
 //! instead of [`Suite::run`], as `host/brokers/redis/tests/adapters/conformance.rs` does.
 //!
-//! Each case runs in both dispatch modes. It starts a real host from a configuration text, with
-//! your broker and a WebAssembly handler. On Linux, the handler must run in a confined worker. A
-//! trial is named `rule/configuration/dispatch[/server]`, such as
-//! `C-4/SQS FIFO/sequential/elasticmq`.
+//! A *case* tests one statement of a rule. It starts a real host from a configuration text, with
+//! your broker and a WebAssembly handler. On Linux, the handler must run in a confined worker
+//! process.
+//!
+//! Each case runs in two *dispatch modes*: with sequential calls, and with concurrent calls. One
+//! such run is a *trial*, and is named `rule/configuration/dispatch[/server]`, such as `C-4/SQS
+//! FIFO/sequential/elasticmq`.
 //!
 //! A trial runs once more if its broker stalled and its only failure is a delivery count that is too
 //! high. The run then ends with a line that starts with `retried: `.

@@ -1,4 +1,5 @@
-//! Captures what hosts log, by subscription. Each trial has its own subscriptions.
+//! Captures the log lines of all hosts in the test process, by subscription. Each test uses
+//! different subscription names, so it finds only its own lines.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
@@ -17,7 +18,8 @@ pub(crate) struct Line {
 }
 
 impl Line {
-    /// Whether it reports a queue's settings. The host logs each such line once, after its start.
+    /// Whether this line is about a queue's settings. The host logs each such line once, after its
+    /// start.
     pub(crate) fn is_about_settings(&self) -> bool {
         ["broker setting not verified", "risky broker setting"].contains(&&*self.message)
     }
@@ -49,7 +51,8 @@ pub(crate) fn capture() -> anyhow::Result<()> {
     Ok(tracing::subscriber::set_global_default(registry().with(Capture))?)
 }
 
-/// Returns all lines about a subscription so far. With a handler's full name, returns its lines.
+/// Returns all lines so far about `subject`, which is the name of a subscription or the full name
+/// of a handler.
 pub(crate) fn lines_of(subject: &str) -> Vec<Line> {
     lines().get(subject).cloned().unwrap_or_default()
 }

@@ -1,4 +1,5 @@
-//! Redrives and discards the dead letters of a trial's host.
+//! Lets a conformance case act as an operator who redrives and discards dead letters. Each such
+//! request is a *job*. An *entry* is a dead letter's record in the host's index.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,17 +19,18 @@ use crate::host::{Host, HostOptions};
 pub(crate) struct Operator {
     pub(crate) queues: Queues,
     pub(crate) host: Arc<Host>,
-    /// The settings of the next host.
+    /// The options with which `replace_host` starts the next host.
     pub(crate) options: HostOptions,
 }
 
 impl Operator {
-    /// Starts a host with one delivery per message.
+    /// Starts a host with `max_deliveries = 1`.
     pub(crate) async fn start(fixture: &Fixture) -> Result<Self> {
         Self::start_with(fixture, HostOptions::budget(1)).await
     }
 
-    /// The host has only one destination, `dead_letter`.
+    /// Starts a host with these options, but without `invalid_message`. All rejected messages then
+    /// go to `dead_letter`.
     pub(crate) async fn start_with(fixture: &Fixture, options: HostOptions) -> Result<Self> {
         let queues = QueueOptions { is_redriven: true, ..QueueOptions::default() };
         let queues = fixture.create_queues_with(queues).await?;
@@ -48,13 +50,13 @@ impl Operator {
         self.host.runtime.dead_letters()
     }
 
-    /// Sends a message that the handler rejects, with its tag as the description. After a redrive,
-    /// it runs `then`.
+    /// Creates a dead letter, and returns its entry. The handler rejects the message with the tag
+    /// as the description. If the message is redriven, the handler runs the command `then`.
     pub(crate) async fn poison(&self, key: &str, tag: &str, then: Value) -> Result<Entry> {
         let before = self.host.events.count("CopyPublished");
         self.queues.send_keyed(key, tag, until_redriven(tag, then)).await?;
         self.host.wait_for_events("CopyPublished", before + 1).await?;
-        // Gives the next rejection a later time.
+        // Makes sure that the next rejection has a later timestamp, so the entries stay in order.
         tokio::time::sleep(Duration::from_millis(2)).await;
         self.entries().await?.pop().context("the index is empty")
     }
@@ -73,7 +75,8 @@ impl Operator {
         status.filter(|status| status.done).context("the job didn't end")
     }
 
-    /// Runs a job, and checks its results in any order.
+    /// Runs a job, and checks its results. Their order doesn't matter, but `expected` must be
+    /// sorted.
     pub(crate) async fn run(
         &self,
         job: JobRequest,
@@ -87,7 +90,8 @@ impl Operator {
         Ok(status)
     }
 
-    /// Asks the broker, not the index.
+    /// Waits until the dead-letter queue has this many messages. Asks the broker, not the host's
+    /// index.
     pub(crate) async fn wait_for_depth(&self, messages: u64) -> Result<()> {
         self.queues.wait_for_depth(Role::DeadLetter, messages).await
     }

@@ -1,4 +1,5 @@
-//! The configuration of a trial's host.
+//! The host settings that a conformance case can choose, and the configuration file that they
+//! produce.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,14 +36,15 @@ const SHORT_LEASE: LeaseBudget = LeaseBudget {
     settle_tries: 2,
 };
 
-/// An entry of `handlers`.
+/// One handler of a subscription that has several: an entry of `handlers` in the configuration.
 #[derive(Clone, Copy)]
 pub(crate) struct Binding {
     /// The handler's name without its tenant.
     pub(crate) name: &'static str,
-    /// Selects its part of the command `by-role`.
+    /// Selects which part of a `by-role` command this handler runs. That command has a separate
+    /// instruction for each role.
     pub(crate) role: &'static str,
-    /// The keys of `when`.
+    /// The condition that a message must meet, as the TOML inside `when = { … }`.
     pub(crate) when: Option<&'static str>,
 }
 
@@ -61,11 +63,13 @@ impl Binding {
 /// The host settings that a case can change.
 #[derive(Clone)]
 pub(crate) struct HostOptions {
-    /// `handlers`. If it is empty, the subscription has one `handler` with its own name.
+    /// The subscription's `handlers`. If this is empty, it has a single `handler`, which is named
+    /// after the subscription.
     pub(crate) bindings: Vec<Binding>,
-    /// `unmatched`.
+    /// The value of `unmatched`, which says what happens to a message that matches no handler.
     pub(crate) unmatched: Option<&'static str>,
-    /// `batch`. The dispatch mode then says how many batches may run concurrently.
+    /// The value of `batch`. With batches, the trial's concurrency counts batches instead of
+    /// messages.
     pub(crate) batch: Option<BatchSettings>,
     /// `max_deliveries`; -1 means no limit.
     pub(crate) budget: i64,
@@ -74,27 +78,31 @@ pub(crate) struct HostOptions {
     pub(crate) on_fault: OnFault,
     pub(crate) dead_letter: Option<Role>,
     pub(crate) invalid_message: Option<Role>,
-    /// `grants.publish`.
+    /// The handler's `grants.publish`: the name and the queue of each destination.
     pub(crate) publishes_to: Vec<(&'static str, Role)>,
-    /// The queue to receive from. A destination is read as a source of rejected copies, which keep
-    /// their delivery counts (C-7).
+    /// The queue to receive from. For any queue but the source, the host gets `reads_dead_letters`,
+    /// so the messages keep the delivery counts in their metadata (C-7).
     pub(crate) reads: Role,
     pub(crate) short_lease: bool,
     /// Whether the first response with messages is lost.
     pub(crate) loses_first_response: bool,
     /// The header that identifies duplicates, if the host deduplicates.
     pub(crate) deduplicate_by: Option<&'static str>,
-    /// Records handled messages and calls in progress. The default is a new store in memory.
+    /// The store that records handled messages and calls in progress. The default is a new store in
+    /// memory.
     pub(crate) state: Option<Arc<dyn KeyStore>>,
-    /// Records which bindings are done with a message. The default is a new store in memory.
+    /// The store that records which handlers are done with a message. The default is a new store in
+    /// memory.
     pub(crate) binding_states: Option<Arc<dyn BindingStates>>,
-    /// The source of a second subscription, `neighbour`. It is paused and has no destinations.
+    /// If set, the host has a second subscription, `neighbour`, with this source. That subscription
+    /// is paused and has no destinations.
     pub(crate) neighbour: Option<Role>,
-    /// Limits shared with other hosts.
+    /// Limits on concurrent calls that this host shares with other hosts.
     pub(crate) limits: Vec<Arc<SharedLimit>>,
     pub(crate) is_paused: bool,
     pub(crate) guest: Guest,
-    /// Gives the guest its commands, instead of the messages' bodies.
+    /// If set, the test handler gets its commands from this function instead of the messages'
+    /// bodies.
     pub(crate) script: Option<Script>,
     /// Records the calls. Several hosts can share one recorder.
     pub(crate) calls: Arc<Calls>,
@@ -203,8 +211,9 @@ impl HostOptions {
     }
 
     fn handler_section(&self, queues: &Queues, name: &str) -> String {
-        // A source may derive its lease from the deadline, plus a margin of ten seconds. The
-        // handlers' deadlines add up.
+        // A source may compute its lease as the deadline plus a margin of ten seconds, so a short
+        // lease needs a tiny deadline. The deadlines of several handlers add up, so they split the
+        // 20 s.
         let deadline = if self.short_lease { 1 } else { 20_000 / self.bindings.len().max(1) };
         let lines = [
             format!("[tenants.test.handlers.{name}]"),

@@ -1,4 +1,5 @@
-//! Records the handler's calls and the pump's events without changing them.
+//! Records the handler's calls and the subscription's events, so that a conformance case can check
+//! them afterwards.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -12,10 +13,10 @@ use pumphouse_contract::{BatchReport, Fault, Message};
 
 use crate::workers::Workers;
 
-/// Chooses the guest's command from the number of earlier calls for a message.
+/// Chooses the test handler's command, given the number of earlier calls for the message.
 pub(crate) type Script = fn(usize) -> serde_json::Value;
 
-/// A call, for one of its messages.
+/// The record of one message in one call. A call with a batch has a record for each message.
 #[derive(Debug, Clone)]
 pub(crate) struct Call {
     /// The name that the sender gave the message.
@@ -64,7 +65,8 @@ impl Calls {
         self.calls().iter().filter(|call| call.tag == tag).map(|call| call.count).collect()
     }
 
-    /// Finds a call whose message never reached a handler with the count before.
+    /// Finds a call whose delivery count has skipped a number: no call for the same message had the
+    /// count just below it. This shows that a delivery was lost.
     pub(crate) fn find_high_count(&self, tag: &str) -> Option<Call> {
         let calls = self.for_tag(tag);
         let has_previous = |call: &Call| {
@@ -91,7 +93,8 @@ impl Calls {
         calls.len() - batch.size()..calls.len()
     }
 
-    /// Replaces the body that the guest gets. The call must have begun.
+    /// Replaces the message's body with the script's command. `begin` must already have recorded
+    /// this call.
     fn apply(&self, script: Script, message: &mut Arc<Message>) {
         let calls = self.calls().iter().filter(|call| call.message.id == message.id).count();
         Arc::make_mut(message).body = script(calls - 1).to_string().into();
@@ -105,7 +108,7 @@ impl Calls {
     }
 }
 
-/// Returns the name in the body of a test message.
+/// Returns the tag in a test message's body. Cases name their messages by these tags.
 pub(crate) fn tag(body: &[u8]) -> String {
     let body: serde_json::Value = serde_json::from_slice(body).unwrap_or_default();
     body.get("tag").and_then(|tag| tag.as_str()).unwrap_or_default().to_owned()
@@ -170,7 +173,7 @@ impl Version for RecordingVersion {
     }
 }
 
-/// The pump's events as text.
+/// The subscription's events, each in its `Debug` format.
 #[derive(Debug, Default)]
 pub(crate) struct Events(Mutex<Vec<String>>);
 

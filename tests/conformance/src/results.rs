@@ -1,4 +1,5 @@
-//! Collects the results of the trials.
+//! Collects the results of the conformance suite. A *case* tests one rule, and a *trial* is one run
+//! of a case on one broker.
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -10,7 +11,8 @@ use parking_lot::Mutex;
 use crate::cases;
 use crate::configuration::{Configuration, Dispatch};
 
-/// The result of a case for one configuration and dispatch mode. A worse result is greater.
+/// The result of a case for one configuration and dispatch mode. The variants go from best to
+/// worst, so `max` picks the worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mark {
     /// The rule holds.
@@ -28,7 +30,7 @@ pub struct Row {
     pub title: String,
     /// What the case tests.
     pub statement: &'static str,
-    /// Why the case doesn't apply where it is marked so.
+    /// Why the case doesn't apply to the configurations that have the result `NotApplicable`.
     pub exemption: Option<&'static str>,
 }
 
@@ -43,7 +45,7 @@ struct Cell {
 #[derive(Debug, Default)]
 pub struct Results {
     marks: Mutex<BTreeMap<Cell, Mark>>,
-    /// By operation and configuration.
+    /// The requests that the host made to the broker, by operation and configuration.
     calls: Mutex<BTreeMap<(&'static str, String), String>>,
     pub(crate) is_filtered: bool,
     pub(crate) has_failed: AtomicBool,
@@ -75,7 +77,8 @@ impl Results {
         cases::all().iter().map(to_row).collect()
     }
 
-    /// The worst result of all servers, for the configuration with this name. `None` if no trial ran.
+    /// Returns the result of a case for the configuration with this name. If it ran on several
+    /// servers, this is the worst of their results. `None` if no trial ran.
     pub fn mark(&self, row: &Row, configuration: &str, dispatch: Dispatch) -> Option<Mark> {
         let cell =
             Cell { title: row.title.clone(), configuration: configuration.to_owned(), dispatch };
@@ -100,7 +103,8 @@ impl Results {
         *worst = mark.max(*worst);
     }
 
-    /// Both dispatch modes and all servers must agree.
+    /// Records the requests that an operation made to the broker. Fails if another trial of the
+    /// same configuration has recorded different ones.
     pub(crate) fn record_calls(
         &self,
         configuration: Configuration,

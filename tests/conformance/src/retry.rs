@@ -1,16 +1,19 @@
-//! Decides whether a failed trial runs again.
+//! Decides whether a failed *trial* (one run of a conformance case) runs again.
 //!
 //! If the machine stalls, a receive can time out although the broker has counted its delivery. The
-//! message then reaches the handler with a higher count. C-2 allows that, but many cases expect
-//! exact counts. This is the only failure that is retried: once, and only after a stall.
+//! message then reaches the handler with a higher count. The delivery rules allow that (C-2), but
+//! many cases expect exact counts. This is the only failure that is retried: once, and only after a
+//! stall.
 //!
-//! A high count doesn't end its case. The remaining checks still run, so they find a lost message.
+//! A high count doesn't end its case. The remaining checks still run, so a retry can't hide a worse
+//! failure, such as a lost message.
 
 use std::fmt;
 
 use anyhow::Result;
 
-/// The handler got a message with this count, but never with the one before.
+/// The error for a skipped delivery count: the handler got a message with `count`, but never with
+/// the count just below.
 #[derive(Debug, Clone)]
 pub(crate) struct CountTooHigh {
     pub(crate) tag: String,
@@ -29,7 +32,7 @@ impl std::error::Error for CountTooHigh {}
 
 /// One run of a trial.
 pub(crate) struct Attempt<T> {
-    /// The result of all checks that a high count doesn't explain.
+    /// The result of the case, leaving out the failed checks that a high count explains.
     pub(crate) outcome: Result<T>,
     pub(crate) high_count: Option<CountTooHigh>,
     pub(crate) has_stalled: bool,

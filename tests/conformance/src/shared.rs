@@ -1,4 +1,5 @@
-//! The parts that all trials share.
+//! Prepares what all tests of a conformance run share: the compiled test handlers, a clock and the
+//! results.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use tempfile::TempDir;
 use crate::results::Results;
 use crate::workers::Workers;
 
-/// The handler of a trial.
+/// The component that a host runs as its handler.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Guest {
     /// Does what the message's body says.
@@ -23,7 +24,7 @@ pub(crate) enum Guest {
 }
 
 impl Guest {
-    /// The path where `cargo xtask guests` builds it.
+    /// The path of the component, which `cargo xtask guests` builds.
     pub(crate) fn component(self) -> PathBuf {
         let file = match self {
             Self::Scripted => "conformance.wasm",
@@ -34,12 +35,12 @@ impl Guest {
     }
 }
 
-/// Exists once per run.
+/// The state that all trials share. A run has only one.
 pub(crate) struct Shared {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) results: Arc<Results>,
     pub(crate) scripted_digest: String,
-    /// Has the compiled guests, so that no host compiles them.
+    /// The folder with the compiled handlers, so that no host has to compile them again.
     pub(crate) cache: TempDir,
 }
 

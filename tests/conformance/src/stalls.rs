@@ -1,9 +1,10 @@
-//! Notices requests to the broker that took too long. See [`crate::retry`].
+//! Notices *stalls*: requests to the broker that took far too long. A test that has failed after a
+//! stall may run again (see [`crate::retry`]).
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// Shared by all sources and sinks of a trial.
+/// Remembers whether any request has stalled. All sources and sinks of a trial share one.
 #[derive(Debug)]
 pub(crate) struct Stalls {
     min_stall: Duration,
@@ -15,7 +16,8 @@ impl Stalls {
         Self { min_stall, has_occurred: AtomicBool::new(false) }
     }
 
-    /// Runs a request, and records a stall if it exceeds `wait` by `min_stall`.
+    /// Runs a request that may take as long as `wait`. Records a stall if it takes at least
+    /// `min_stall` longer.
     pub(crate) async fn watch<T>(&self, wait: Duration, request: impl Future<Output = T>) -> T {
         let _guard = Guard { stalls: self, deadline: Instant::now() + wait + self.min_stall };
         request.await
@@ -26,7 +28,7 @@ impl Stalls {
     }
 }
 
-/// Also notices a request that the pump cancels.
+/// Records the stall when it is dropped, so that a late request also counts if it is cancelled.
 struct Guard<'a> {
     stalls: &'a Stalls,
     deadline: Instant,

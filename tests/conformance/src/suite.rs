@@ -1,4 +1,6 @@
-//! Runs each case on each configuration.
+//! Runs the conformance suite. A *case* tests one delivery rule, and a *configuration* is one way
+//! to use a broker. A *trial* is one run of a case: on one configuration and server, and in one
+//! *dispatch mode* (sequential or concurrent calls).
 
 use std::io::{Write, stdout};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -25,9 +27,9 @@ use crate::results::{Mark, Results};
 use crate::retry::Attempt;
 use crate::shared::Shared;
 
-/// The slowest case starts first. The Pub/Sub emulator redelivers the unacknowledged messages of a
-/// stream after about 40 s while it has few subscriptions, and after more than two minutes when it
-/// has those of a whole run.
+/// The name of the case that starts first, because it gets slower later in a run. The Pub/Sub
+/// emulator redelivers a stream's unacknowledged messages after about 40 s while it has few
+/// subscriptions. With the subscriptions of a whole run, it needs more than two minutes.
 const SLOWEST_CASE: &str = "at least once";
 
 /// Number of concurrent trials. They mostly wait, but this many keep two cores busy. More would
@@ -37,14 +39,15 @@ const CONCURRENCY: usize = 20;
 /// A trial that takes longer is stuck.
 const TRIAL_TIMEOUT: Duration = Duration::from_secs(180);
 
-/// A trial has additional time for this many of [`Backend::depth_delay`].
+/// A trial's time limit grows by [`Backend::depth_delay`] times this number.
 const MAX_DEPTH_DELAYS: u32 = 30;
 
 type Test = fn() -> LocalBoxFuture<'static, Result<()>>;
 
 type Connect = dyn Fn() -> LocalBoxFuture<'static, Result<Box<dyn Backend>>> + Send + Sync;
 
-/// Names the group of a configuration, for the case with this title. See [`Suite::sample`].
+/// Given the title of a case and a configuration, returns the name of the configuration's group.
+/// See [`Suite::sample`].
 type GroupOf = dyn Fn(&str, Configuration) -> Option<String>;
 
 /// A configuration on one server.
@@ -99,7 +102,7 @@ impl Suite {
         self.push(configuration, Some(server), Box::new(move || Box::pin(connect())));
     }
 
-    /// Adds a test that isn't a case. It is part of every sample.
+    /// Adds a test that isn't a case. It runs even if the suite runs only a sample.
     pub fn add_test(&mut self, name: &'static str, test: Test) {
         self.tests.push((name, test));
     }
@@ -138,7 +141,7 @@ impl Suite {
     /// also closed after a signal. `arguments` replace the command line.
     ///
     /// # Errors
-    /// Also if the run was stopped, or has left resources behind.
+    /// As for `run`. Also fails if the run was stopped, or has left resources behind.
     pub fn run_in_cloud(self, run: &Arc<CloudRun>, arguments: &[String]) -> Result<Arc<Results>> {
         let arguments = std::iter::once("conformance").chain(arguments.iter().map(String::as_str));
         let results = self.run_with(Arguments::from_iter(arguments), Some(run.clone()))?;
@@ -215,8 +218,10 @@ impl Suite {
         let members = self.targets.iter().filter(is_member);
         let trials = Vec::from_iter(members.flat_map(|it| Dispatch::BOTH.map(|mode| (it, mode))));
 
-        // The trials take turns. The title decides which one starts, so that a new case doesn't
-        // change the trials of the others. Because of the name, brokers differ in their mode.
+        // The group's trials take turns as the seed grows. The starting point depends on the case's
+        // title rather than its position, so a new case doesn't change the choice for the others.
+        // It also depends on the group's name, so that brokers don't all run in the same dispatch
+        // mode.
         let first = title.bytes().chain(name.bytes()).map(usize::from).sum::<usize>();
         let chosen = trials.get((first + seed) % trials.len());
         chosen.is_some_and(|(member, mode)| Arc::ptr_eq(member, target) && *mode == dispatch)
@@ -227,7 +232,7 @@ struct TrialSpec {
     case: Case,
     target: Arc<Target>,
     dispatch: Dispatch,
-    /// Makes the names of its queues unique.
+    /// A number that makes the names of this trial's queues unique.
     number: usize,
 }
 
@@ -263,7 +268,8 @@ impl Runner {
         let outcome = catch_unwind(run).unwrap_or_else(|_| bail!("the trial panicked"));
 
         if let Err(error) = &outcome {
-            // The harness explains failures only at the end of a run, which may never come.
+            // Prints the cause now. The harness explains failures only at the end of a run, and the
+            // run may never get there.
             let _ = writeln!(stdout(), "{}: {}", trial.name(), error.root_cause());
         }
 
@@ -274,7 +280,8 @@ impl Runner {
         };
         self.results.record(trial.case.title(), trial.target.configuration, trial.dispatch, mark);
         match outcome {
-            // A run in a cloud has no table that shows this.
+            // Reports the trial as ignored, because a run in a cloud writes no table that would
+            // show that the case doesn't apply.
             Ok(Verdict::NotApplicable) if self.cloud.is_some() => {
                 Ok(Completion::Ignored { reason: trial.case.exemption.map(str::to_owned) })
             }
@@ -296,11 +303,12 @@ impl Runner {
     async fn new_fixture(&self, trial: &TrialSpec, id: String) -> Result<Fixture> {
         let Some(cloud) = &self.cloud else { return self.connect(trial, id).await };
         let connect = self.connect(trial, format!("{}{id}", cloud.prefix()));
-        // All other trials would fail for the same reason, such as missing credentials.
+        // If connecting fails, stop the run. All other trials would fail for the same reason, such
+        // as missing credentials.
         cloud.until_stopped(connect).await.inspect_err(|_| cloud.stop())
     }
 
-    /// The names of the fixture's queues start with `prefix`.
+    /// Connects to the trial's broker, and returns a fixture whose queue names start with `prefix`.
     async fn connect(&self, trial: &TrialSpec, prefix: String) -> Result<Fixture> {
         let TrialSpec { target, dispatch, .. } = trial;
         let shared = self.shared.get_or_try_init(|| Shared::new(self.results.clone())).await?;
@@ -325,7 +333,7 @@ async fn run_once(case: Case, fixture: Fixture, cloud: Option<&CloudRun>) -> Att
 
 async fn run_checks(case: Case, fixture: &Fixture) -> Result<Verdict> {
     let limit = TRIAL_TIMEOUT + fixture.backend().depth_delay() * MAX_DEPTH_DELAYS;
-    // The fixture must also be closed after a panic.
+    // Catches a panic, so that the caller still closes the fixture.
     let checks = AssertUnwindSafe((case.run)(fixture.clone())).catch_unwind();
     let verdict = match timeout(limit, checks).await {
         Ok(Ok(result)) => result?,

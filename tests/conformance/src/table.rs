@@ -1,7 +1,8 @@
 //! Compares a run's results with the tables in `docs/results/conformance.md`, or writes them there.
 //!
 //! Several test programs share that page. Each owns the columns of its configurations, and leaves
-//! the others as they are.
+//! the others as they are. A *configuration* is one way to use a broker, and a *trial* is one run
+//! of a test case on one configuration.
 
 use std::collections::HashMap;
 use std::process::{Command, ExitCode};
@@ -24,11 +25,11 @@ const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/results/conf
 /// Stands for a result that the run doesn't have.
 const NOT_RUN: &str = "–";
 
-/// Starts the names of the embedded broker's configurations. They are the last columns.
+/// The prefix of the names of the embedded broker's configurations. They are the last columns.
 const EMBEDDED: &str = "embedded";
 
-/// Whether the trials of a broker's group should run. All should, unless `PUMPHOUSE_TEST_GROUPS`
-/// lists some, as in `quick,sqs`.
+/// Whether the tests of this group should run. By default, all groups run. `PUMPHOUSE_TEST_GROUPS`
+/// limits them to a list, such as `quick,sqs`.
 #[must_use]
 pub fn is_selected(group: &str) -> bool {
     let groups = std::env::var("PUMPHOUSE_TEST_GROUPS").ok();
@@ -43,8 +44,8 @@ pub fn is_selected(group: &str) -> bool {
 /// | `PUMPHOUSE_SAMPLE=1` | runs each case on each broker, but in one dispatch mode, and not on all configurations; the embedded broker runs all its trials |
 /// | `PUMPHOUSE_WRITE_CONFORMANCE=1` | writes the page; trials that didn't run keep their results |
 ///
-/// The number in `tests/conformance/sample-seed` selects the sample. Add one to it with each issue,
-/// so that all trials get their turn.
+/// The number in `tests/conformance/sample-seed` selects the sample. Increase it by one with each
+/// issue that you work on, so that all trials get their turn over time.
 ///
 /// # Errors
 /// The suite can't run, or the page differs from its results.
@@ -56,7 +57,7 @@ pub fn run_with_table(mut suite: Suite, brokers: &[&'static [Configuration]]) ->
         let (committed, brokers) = (Committed::read()?, brokers.to_vec());
         suite.sample(read_seed()?, move |case, it| sample_group(&committed, &brokers, case, it));
     }
-    // The commit may change during a long run.
+    // Reads the commit before the run, because `HEAD` may move during a long one.
     let commit = is_writing.then(current_commit).transpose()?;
 
     let results = suite.run()?;
@@ -76,8 +77,12 @@ fn read_seed() -> Result<usize> {
     text.trim().parse().with_context(|| format!("{SEED_FILE} must contain a number"))
 }
 
-/// Two configurations can stand for each other if they have the same broker and the same marks in
-/// the table. Without the marks, a rule about order might be tested only on an unordered queue.
+/// Returns the name of a configuration's group for one case. A sample runs only one member of each
+/// group. Returns `None` for the embedded broker, so that all its trials run.
+///
+/// Configurations are in the same group if they have the same broker and the same result in the
+/// committed table. If the broker alone decided, a rule about order might be tested only on an
+/// unordered queue.
 fn sample_group(
     committed: &Committed,
     brokers: &[&[Configuration]],
@@ -95,7 +100,7 @@ fn sample_group(
 struct Committed {
     /// The names of the configurations.
     columns: Vec<String>,
-    /// By the title of the row and the heading of the column.
+    /// The text of each cell, by the title of its row and the heading of its column.
     cells: HashMap<(String, String), String>,
 }
 
@@ -117,7 +122,8 @@ impl Committed {
     }
 }
 
-/// Replaces the committed page if there is a `commit`, and otherwise compares the results with it.
+/// If `commit` is given, writes the results to the page, and names that commit there. Otherwise
+/// compares the results with the page.
 fn write_or_compare(results: &Results, own: &[Configuration], commit: Option<&str>) -> Result<()> {
     // Trials that didn't run keep their committed results.
     let fallback = Committed::read()?;
@@ -173,7 +179,7 @@ fn read_page() -> Result<String> {
     std::fs::read_to_string(PAGE).context("reading docs/results/conformance.md")
 }
 
-/// `fallback` supplies the results that the run doesn't have.
+/// Renders the page. `fallback` supplies the results of the trials that didn't run.
 fn render(results: &Results, configurations: &[&str], fallback: &Committed) -> String {
     let rules = rules_table(results, configurations, fallback);
     let calls = calls_table(results, configurations, fallback);

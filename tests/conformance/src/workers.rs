@@ -1,4 +1,5 @@
-//! Runs handlers in workers, and checks that these are confined.
+//! Runs the suite's handlers in worker processes, as a real host does, and checks that the kernel
+//! confines those processes.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -9,17 +10,20 @@ use pumphouse_contract::isolation::{ConfinementPart, Isolation};
 use pumphouse_contract::ports::Tenants;
 use pumphouse_sandbox::{Sandbox, SandboxSettings, WorkerProgram};
 
-/// An unknown option, so a program that forgets [`run_if_worker`] fails instead of running trials.
+/// The argument that starts the test program as a worker. The test harness doesn't know it, so a
+/// program that forgets [`run_if_worker`] fails instead of running the suite again.
 const WORKER_ARGUMENT: &str = "--worker";
 
-/// More than the concurrent calls of any case. A small pool is quick to reserve.
+/// The size of the pool of instances. It exceeds the concurrent calls of any case, but is small
+/// enough that its memory is quick to reserve.
 const MAX_INSTANCES: usize = 32;
 
 /// The value of `Seccomp` in `/proc/PID/status` if the process has a filter.
 const SECCOMP_MODE_FILTER: u32 = 2;
 
-/// The suite starts the test program again for each worker. Call this first in `main`, and exit if
-/// it returns a code.
+/// Runs this process as a worker if the suite has started it as one, and returns its exit code.
+/// Otherwise returns `None`. The suite starts the test program again for each worker, so call this
+/// first in `main`, and exit if it returns a code.
 #[must_use]
 pub fn run_if_worker() -> Option<ExitCode> {
     let mut arguments = std::env::args_os().skip(1);
@@ -48,7 +52,8 @@ impl Workers {
         Ok(Self { sandbox, inspection: OnceLock::new() })
     }
 
-    /// Call this at the end of a call, while its worker still runs.
+    /// Checks the worker's confinement once, and keeps the result. Call this at the end of a
+    /// handler call, while the worker still runs.
     pub(crate) fn inspect(&self) {
         if Isolation::IS_SUPPORTED {
             self.inspection.get_or_init(|| check_confinement(&self.sandbox));
@@ -68,13 +73,14 @@ fn check_confinement(sandbox: &Sandbox) -> Result<()> {
     let pids = Vec::from_iter(sandbox.tenants().into_iter().flat_map(|it| it.workers.processes));
     let pid = pids.last().context("the host has no worker")?.to_string();
 
-    // Many kernels have no Landlock.
+    // Landlock may be missing, because many kernels don't have it.
     let mut missing = sandbox.isolation().missing;
     missing.retain(|it| it.part != ConfinementPart::Landlock);
     ensure!(missing.is_empty(), "the worker lacks {missing:?}");
 
-    // A worker that skips its confinement reports nothing, so ask the kernel too. In a container,
-    // all processes inherit a filter. Linux shows their number since version 5.9.
+    // A worker that skips its confinement reports nothing as missing, so ask the kernel too. In a
+    // container, every process inherits a seccomp filter, so the worker must have more filters than
+    // this process. Linux shows their number since version 5.9.
     let filters = read_status(&pid, "Seccomp_filters:")?;
     let has_filter = read_status(&pid, "Seccomp:")? == Some(SECCOMP_MODE_FILTER);
     let is_inherited = filters.is_some() && filters == read_status("self", "Seccomp_filters:")?;

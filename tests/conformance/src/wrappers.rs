@@ -1,7 +1,9 @@
-//! Wrappers of a source and a sink that record calls and can lose some of them.
+//! Wrappers that record a host's requests to a broker, and can make some of them fail. They wrap a
+//! *source*, which receives messages, and a *sink*, which publishes them. To *settle* a message is
+//! to acknowledge it, or to *release* it back to its queue.
 //!
-//! They lose calls between the pump and the port. Backends with a server use a proxy for that
-//! instead.
+//! These failures happen inside the host. Where it can, a backend with a server causes them on the
+//! network instead, with a proxy.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -36,18 +38,20 @@ struct Records {
     batches: Vec<usize>,
     tags: HashMap<Receipt, String>,
     settled: Vec<Settled>,
-    /// Only filled for `fails_repeated_acks`. Unlike `settled`, it includes calls that timed out.
+    /// The deliveries that the host has tried to settle with an acknowledgement. Only filled if
+    /// `fails_repeated_acks` is set. Unlike `settled`, it includes attempts that timed out.
     tried_acks: HashSet<Receipt>,
 }
 
-/// The failures to simulate. Each number counts down to zero.
+/// The failures to simulate in a source. Each number says how many are left, and counts down to
+/// zero.
 #[derive(Debug, Default)]
 pub(crate) struct SourceFaults {
     /// Settlements that report success without calling the source.
     pub(crate) drop_settlements: AtomicUsize,
     /// Acknowledgements that fail without calling the source.
     pub(crate) fail_acks: AtomicUsize,
-    /// Whether each acknowledgement of a delivery fails, except the first.
+    /// Whether every retry of an acknowledgement fails. The first attempt isn't affected.
     pub(crate) fails_repeated_acks: AtomicBool,
     /// Acknowledgements that release the message instead, so it comes back immediately.
     pub(crate) release_acks: AtomicUsize,
@@ -57,7 +61,7 @@ pub(crate) struct SourceFaults {
     pub(crate) drop_responses: AtomicUsize,
     /// Deliveries that are reported as undecodable.
     pub(crate) undecodable: AtomicUsize,
-    /// While true, received messages don't reach the pump.
+    /// While true, received messages are held back from the host.
     pub(crate) hold: AtomicBool,
     /// Number of messages that `hold` delayed.
     pub(crate) held: AtomicUsize,
@@ -96,7 +100,7 @@ impl RecordingSource {
         self.records.lock().first_delivery_at
     }
 
-    /// The number of messages of each receive, without empty ones.
+    /// The number of messages that each receive returned. Empty receives are left out.
     pub(crate) fn batches(&self) -> Vec<usize> {
         self.records.lock().batches.clone()
     }
@@ -261,14 +265,14 @@ impl Source for RecordingSource {
     }
 }
 
-/// The failures to simulate. Each number counts down to zero.
+/// The failures to simulate in a sink. Each number says how many are left, and counts down to zero.
 #[derive(Debug, Default)]
 pub(crate) struct SinkFaults {
     /// Publishes that fail without calling the sink.
     pub(crate) refuse: AtomicUsize,
     /// Publishes that reach the sink but report a failure.
     pub(crate) unconfirmed: AtomicUsize,
-    /// While true, messages reach the sink, but their confirmations don't reach the pump.
+    /// While true, messages are published, but their confirmations are held back from the host.
     pub(crate) holds_confirmations: AtomicBool,
     /// The messages of all publishes, also the failed ones.
     pub(crate) attempts: Mutex<Vec<Outgoing>>,

@@ -1,5 +1,5 @@
-//! B-1 to B-3, B-5 and B-6: calls with several messages. The other rules of batches don't depend on
-//! the broker.
+//! Cases for batches, in which one call of the handler gets several messages (B-1 to B-3, B-5 and
+//! B-6). The other rules about batches don't depend on the broker, so they aren't tested here.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -59,7 +59,8 @@ async fn start(
     Ok((queues, host))
 }
 
-/// Checks the count and the batch of each of a message's calls, as in `(0, "a b c")`.
+/// Checks each call that got the message with this tag. `(0, "a b c")` expects a call in which the
+/// message had the delivery count 0, and whose batch held `a`, `b` and `c`.
 fn ensure_calls(host: &Host, tag: &str, expected: &[(u32, &str)]) -> Result<()> {
     let calls = host.calls.for_tag(tag);
     let actual = Vec::from_iter(calls.iter().map(|call| (call.count, call.batch.join(" "))));
@@ -119,7 +120,8 @@ async fn ensure_dead_letter(queues: &Queues, expected: &str) -> Result<Verdict> 
     Ok(Holds)
 }
 
-/// Sends three messages for each of two keys. A batch has room for all.
+/// Sends three messages for each of two ordering keys. A batch has room for all six, so only the
+/// rule can keep a key's messages apart.
 async fn one_of_each_key(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
     let tags = ["a0", "a1", "b0", "b1", "a2", "b2"];

@@ -1,4 +1,8 @@
-//! C-20, D-3, S-4: subscriptions with several handlers.
+//! Cases for subscriptions with several handlers (C-20, D-3, S-4).
+//!
+//! A *binding* is one handler's entry in such a subscription. The *budget* is `max_deliveries`,
+//! which the handlers share. A *copy* is a dead letter, and an *entry* is its record in the host's
+//! index. The command `by-role` gives each handler a different instruction.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -45,7 +49,8 @@ pub(super) const CASES: &[Case] = &[
     ),
 ];
 
-/// Long enough for two other deliveries, even if the broker adds two seconds to each.
+/// A delay during which another handler can get two more deliveries, even if the broker adds two
+/// seconds to each.
 const LONG_DELAY_MS: u64 = 7_000;
 const BUDGET: u32 = 3;
 
@@ -59,7 +64,8 @@ async fn outcomes(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-/// Two handlers always defer, one of them for longer. A second message has the same key.
+/// The handlers `slow` and `fast` always defer, with different delays, while `done` acknowledges. A
+/// second message has the same ordering key, so it must wait on an ordered source.
 async fn shared_budget(fixture: &Fixture) -> Result<()> {
     let queues = fixture.create_queues().await?;
     let bindings = ["slow", "done", "fast"].map(Binding::new).to_vec();
@@ -101,7 +107,8 @@ fn check_budget(host: &Host) -> Result<()> {
         ensure!(is_last, "only the last call may have used up the budget, saw counts {counts:?}");
     }
 
-    // On a busy machine, the slow handler may become due earlier.
+    // The exact counts are known only if `fast` finished long before the delay of `slow` ended. On
+    // a busy machine, that may not be so.
     let (first, last) = slow.first().zip(fast.last()).context("no calls")?;
     let was_fast = last.started - first.started < Duration::from_millis(LONG_DELAY_MS / 2);
     if is_exact(host) && was_fast {
@@ -134,7 +141,7 @@ async fn another_host(fixture: &Fixture) -> Result<()> {
     queues.wait_for_depth(Role::Source, 0).await?;
     second.stop().await?;
 
-    // The hosts share their record of calls.
+    // Both hosts record their calls in one list, so `second` also shows the calls of `first`.
     for name in ["waiting", "done", "due"] {
         let calls = calls_of(&second, name);
         let acks = calls.iter().filter(|call| call.is_acknowledged()).count();
@@ -143,9 +150,10 @@ async fn another_host(fixture: &Fixture) -> Result<()> {
     ensure_waited(&calls_of(&second, "waiting"))
 }
 
-/// Checks that each call waited for the long delay of the one before.
+/// Checks that each call started only after the long delay that the previous call asked for.
 fn ensure_waited(calls: &[Call]) -> Result<()> {
-    // The store has whole milliseconds, and another clock.
+    // Allows 100 ms of error, because the store keeps whole milliseconds and uses a different
+    // clock.
     let min_wait = Duration::from_millis(LONG_DELAY_MS - 100);
     for (previous, next) in calls.iter().zip(calls.iter().skip(1)) {
         let wait = next.started - previous.started;
@@ -215,7 +223,8 @@ async fn unmatched_is_acknowledged(fixture: &Fixture) -> Result<()> {
 async fn redrives(fixture: Fixture) -> Result<Verdict> {
     let options = HostOptions {
         bindings: vec![Binding::new("done"), BY_HEADER, BY_BODY],
-        // All handlers see the same key, so none may find another one's mark.
+        // All handlers get the same deduplication key. Once one has handled the message, the others
+        // must still not treat it as a duplicate.
         deduplicate_by: Some("id"),
         ..HostOptions::budget(1)
     };
@@ -244,7 +253,8 @@ async fn redrives(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-/// Sends a message that both handlers with a condition reject. Returns their entries.
+/// Sends a message that the handlers `by-header` and `by-body` both reject until it is redriven.
+/// Returns the entries of the two dead letters, in that order.
 async fn reject_twice(operator: &Operator, tag: &str) -> Result<[Entry; 2]> {
     let answer = until_redriven(tag, ack());
     let command = json!({ "do": "by-role", "by-header": answer, "by-body": answer });
@@ -288,12 +298,13 @@ fn handlers(host: &Host, tag: &str) -> String {
     Vec::from_iter(calls.iter().map(|call| call.handler.trim_start_matches("test/"))).join(" ")
 }
 
-/// A copy's `rejectedBy` without the version.
+/// Returns the subscription and handler that rejected a dead letter: its `rejectedBy` without the
+/// version.
 fn rejecter(copy: &Delivery) -> String {
     metadata(copy, names::REJECTED_BY).split('@').next().unwrap_or_default().to_owned()
 }
 
-/// The real store, which counts the requests about messages.
+/// Wraps the real store of the handlers' progress, and counts the requests about messages.
 struct CountingStates {
     inner: Arc<dyn BindingStates>,
     requests: AtomicUsize,

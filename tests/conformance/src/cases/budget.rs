@@ -1,4 +1,5 @@
-//! C-4, C-5: the delivery limit.
+//! Cases for the delivery limit `max_deliveries`, which the code calls the *budget* (C-4, C-5). A
+//! *copy* is a dead letter.
 
 use anyhow::{Result, ensure};
 use futures_util::future::try_join_all;

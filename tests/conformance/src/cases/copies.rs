@@ -1,4 +1,5 @@
-//! C-7: rejected copies, and messages that look like one.
+//! Cases for reading dead letters, and for ordinary messages that carry a dead letter's metadata
+//! (C-7). A dead letter is also called a *rejected copy* here.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -94,7 +95,8 @@ async fn limit_continues(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-/// Tests the metadata as plain headers, and packed in one attribute as on SQS.
+/// Sends an ordinary message with rejection metadata from elsewhere. The metadata is there twice:
+/// as plain headers, and packed into one attribute as on SQS.
 async fn ordinary_source(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
     let host = queues.start_host(HostOptions::default()).await?;
@@ -146,8 +148,8 @@ async fn other_client(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
     let host = create_copy(&queues).await?;
     let Some(actual) = fixture.backend().read_raw(&queues.queue(Role::DeadLetter)).await? else {
-        // No other client can open this queue. Read as an ordinary source, it shows the metadata as
-        // headers.
+        // No other client can open this queue, so a second host reads it instead. Its handler must
+        // see the metadata as headers.
         let reader =
             queues.start_host(HostOptions { budget: -1, ..dead_letter_reader(-1) }).await?;
         reader.wait_for_calls("m", 2).await?;

@@ -1,4 +1,5 @@
-//! C-11: the contents of a rejected copy.
+//! Cases for the contents of a dead letter (C-11). It is called a *copy* here, because the host
+//! publishes a copy of the rejected message.
 
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
@@ -43,7 +44,7 @@ pub(super) const CASES: &[Case] = &[
     case!("C-11", "equal bodies", equal_bodies, "two messages with equal bodies have two copies"),
 ];
 
-/// A message that tells the handler to reject it with `command`.
+/// Builds a message whose body is `command`, an instruction for the test handler.
 fn message_with(headers: Headers, key: &str, command: &Value) -> Outgoing {
     Outgoing {
         headers,
@@ -173,8 +174,8 @@ async fn max_headers(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-/// The embedded broker accepts a rejected copy of its largest message, even with a long
-/// description.
+/// Checks a broker that never shortens a dead letter, such as the embedded one. The original has
+/// the maximum size `bytes`, and its dead letter must still keep the whole of a long description.
 async fn largest_message(fixture: &Fixture, bytes: usize) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
     let host = queues.start_host(HostOptions::default()).await?;
@@ -215,7 +216,8 @@ async fn size_limit(fixture: Fixture) -> Result<Verdict> {
     let copy = queues.take_copy(Role::DeadLetter).await?;
     ensure_eq("the body", copy.message.body == sent.body, true)?;
     let description = metadata(&copy, names::REJECTION_MESSAGE);
-    // ElasticMQ has no size limit and keeps the whole text. Other servers would refuse it.
+    // ElasticMQ has no size limit, so it keeps the whole text. On other servers, the host has to
+    // shorten the text. Both results pass.
     let prefix = description.strip_suffix('…').unwrap_or(description);
     ensure!(
         !prefix.is_empty() && text.starts_with(prefix),

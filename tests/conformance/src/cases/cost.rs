@@ -1,4 +1,5 @@
-//! C-6: the cost of reading the delivery count and of settling.
+//! Cases for the cost of a delivery (C-6): the allocations, broker requests and log lines that it
+//! takes to read the delivery count, and to acknowledge or release the message.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -122,7 +123,8 @@ async fn allocations_of_reading(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-/// Returns the host's calls without receives, because empty receives don't belong to a message.
+/// Counts the host's requests to the broker so far, by operation. Leaves out receives, because an
+/// empty receive doesn't belong to any message.
 fn broker_calls(fixture: &Fixture) -> BTreeMap<String, u64> {
     let mut calls = fixture.backend().calls();
     if let Some(operations) = fixture.backend().operations() {
@@ -131,7 +133,8 @@ fn broker_calls(fixture: &Fixture) -> BTreeMap<String, u64> {
     calls
 }
 
-/// Formats the calls that were made between two counts.
+/// Describes the requests that were made between two results of `broker_calls`, as in `1
+/// Acknowledge, 1 Publish`.
 fn difference(before: &BTreeMap<String, u64>, after: &BTreeMap<String, u64>) -> String {
     let more = |(name, count): (&String, &u64)| {
         let added = count - before.get(name).copied().unwrap_or_default();
@@ -152,7 +155,7 @@ async fn calls(fixture: Fixture) -> Result<Verdict> {
         host.stop().await?;
         return Ok(NotApplicable);
     };
-    // The first message causes additional calls that happen only once.
+    // The first message causes additional requests that happen only once, so it isn't measured.
     calls_for_message(&fixture, &queues, &host, "first", ack()).await?;
     let ack = calls_for_message(&fixture, &queues, &host, "a", ack()).await?;
     let twice =
@@ -163,9 +166,11 @@ async fn calls(fixture: Fixture) -> Result<Verdict> {
     let failed = calls_for_message(&fixture, &queues, &host, "d", reject("delivery-error")).await?;
     host.stop().await?;
     let deliveries = host.source.batches();
+    // Five messages make seven deliveries, because `b` and `d` each come twice.
     let check = ensure_eq("messages of each receive", deliveries, vec![1; 7]);
     if check.is_err() {
-        // The calls of this attempt must not get into the table.
+        // Returns before the requests are recorded, because this run's numbers would be wrong in
+        // the table of results.
         return host.check_count(&["b"], check).map(|()| Holds);
     }
     let release = subtract(&twice, &ack)?;
@@ -181,7 +186,8 @@ async fn calls(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-/// Sends one message, and returns the calls until it is gone.
+/// Sends one message, and describes the requests that the host makes to the broker until the
+/// message has left the source.
 async fn calls_for_message(
     fixture: &Fixture,
     queues: &Queues,
@@ -197,7 +203,7 @@ async fn calls_for_message(
     Ok(difference(&before, &broker_calls(fixture)))
 }
 
-/// Subtracts the calls in `part` from those in `all`.
+/// Subtracts the requests in `part` from those in `all`. Both have the format of `difference`.
 fn subtract(all: &str, part: &str) -> Result<String> {
     let count = |text: &str| -> Result<BTreeMap<String, i64>> {
         let each = text.split(", ").map(|call| {
@@ -251,7 +257,8 @@ async fn same_message(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-/// RocketMQ reports the time of the first receive only from the second delivery on.
+/// Checks that all deliveries report the same time for the first receive. Skips the first delivery
+/// on RocketMQ, which reports that time only from the second delivery on.
 fn check_first_receive_time(fixture: &Fixture, deliveries: &[Delivery]) -> Result<()> {
     let skipped = usize::from(fixture.configuration().reports_first_receive_late);
     let times = deliveries.iter().skip(skipped).map(|delivery| delivery.first_received_at);

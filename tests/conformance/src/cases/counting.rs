@@ -1,4 +1,6 @@
-//! C-1, C-2, C-3, C-8: the broker counts deliveries, and the host passes the count on.
+//! Cases for the delivery count, which the broker keeps and the host passes to the handler (C-1,
+//! C-2, C-3, C-8). To *release* a message is to return it to its source, and to *settle* it is to
+//! acknowledge or release it.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -68,7 +70,8 @@ async fn release(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-/// The source never sees the settlements, so the message comes back only because its lease expires.
+/// Drops the host's acknowledgements before they reach the broker, so the message comes back only
+/// because its lease expires.
 async fn expired_lease(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_short_lease_queues().await?;
     let host =
@@ -79,13 +82,15 @@ async fn expired_lease(fixture: Fixture) -> Result<Verdict> {
     } else {
         queues.send("m", ack()).await?;
     }
-    // Test a single expiry if leases are long.
+    // If the broker's shortest lease is long, wait for one expiry instead of two, to save time.
     let is_short = fixture.configuration().min_lease <= Duration::from_secs(10);
     let deliveries = if is_short { 3 } else { 2 };
     for calls in 1..=deliveries {
         host.wait_for_calls("m", calls).await?;
         if fixture.configuration().republishes {
-            // A copy can arrive before its original is removed. Both would then come back.
+            // The host republishes the message to count the delivery, and the new message can
+            // arrive before the old one is removed. Wait for the removal, or ending the leases
+            // would bring both back.
             queues.wait_for_depth(Role::Source, 1).await?;
         }
         if calls < deliveries {
@@ -150,8 +155,9 @@ async fn competing(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-/// Makes both hosts handle one message, and stops them. A broker may always prefer the same host, so
-/// the one that gets the message stops first.
+/// Makes each host handle the same message, checks its counts, and stops both hosts. A broker may
+/// always prefer one host, so the host that gets the message first is stopped to give the other a
+/// turn.
 async fn pass_between_hosts(queues: &Queues, hosts: [&Host; 2]) -> Result<()> {
     let has_deferred = |host: &Host| !host.source.releases("shared").is_empty();
     queues.send("shared", defer_ms(1_000)).await?;
@@ -238,8 +244,9 @@ async fn advances(fixture: Fixture) -> Result<Verdict> {
     Ok(NotApplicable)
 }
 
-/// Without a dead-letter policy, Pub/Sub reports 0 for every delivery. A delivery limit above 1 has
-/// no effect then, but the retry window still does.
+/// Tests a queue that doesn't count deliveries, such as a Pub/Sub subscription without a
+/// dead-letter policy. Every delivery then has the count 0, so a delivery limit above 1 has no
+/// effect. The retry window must still end the retries.
 async fn without_counter(fixture: &Fixture) -> Result<Verdict> {
     let options = QueueOptions { without_counter: true, ..QueueOptions::default() };
     let queues = fixture.create_queues_with(options).await?;

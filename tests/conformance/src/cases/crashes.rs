@@ -1,4 +1,5 @@
-//! C-17: messages that kill the host.
+//! Cases for messages that kill the host (C-17). No host is really killed: a case prepares the
+//! store as the crashes would have left it. A *copy* is a dead letter.
 
 use std::sync::Arc;
 
@@ -35,7 +36,8 @@ pub(super) const CASES: &[Case] = &[
     ),
 ];
 
-/// The state of a host that was killed during this many calls for a message.
+/// Returns a store that looks as if the host had been killed during this many calls for the message
+/// with this key.
 async fn state_after_crashes(key: &Key, calls: u32) -> Result<Arc<dyn KeyStore>> {
     let state = SqliteKeyStore::open(None)?;
     let LockResult::Granted(lease) = state.lock(key).await? else { bail!("no lease") };

@@ -1,4 +1,5 @@
-//! S-5: deduplication, with the real store.
+//! Cases for deduplication, with the real store (S-5). The host writes a *mark* to the store for
+//! each handled message before it acknowledges it, and skips messages that already have a mark.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

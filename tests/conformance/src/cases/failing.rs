@@ -1,5 +1,8 @@
-//! C-9, C-13, C-14, C-15: failed publishes, removals and releases, and the broker's own delivery
-//! limit.
+//! Cases in which the host fails to publish a dead letter, or to remove or release a message (C-9,
+//! C-13, C-14, C-15).
+//!
+//! To *release* a message is to return it to its source. A *copy* is a dead letter. The *native*
+//! limit is a delivery limit that the broker applies, independently of `max_deliveries`.
 
 use std::time::Duration;
 
@@ -74,7 +77,8 @@ pub(super) const CASES: &[Case] = &[
 pub(super) const COPY_FAILED: &str = "dead letter not published; the message stays at its source";
 pub(super) const SETTLEMENT_FAILED: &str = "settlement failed; the message may be handled again";
 
-/// Returns the host's errors with this text, and checks that each names the message.
+/// Returns the host's error lines with this text. Checks that each has the id of the message with
+/// this tag.
 fn errors(host: &Host, text: &str, tag: &str) -> Result<Vec<Line>> {
     let lines = host.lines(Level::ERROR, text);
     let call =
@@ -111,7 +115,7 @@ async fn unknown_outcome(fixture: Fixture) -> Result<Verdict> {
     queues.wait_for_depth(Role::Source, 0).await?;
     host.stop().await?;
     ensure_eq("errors", errors(&host, COPY_FAILED, "m")?.len(), 1)?;
-    // A destination that deduplicates drops the second copy.
+    // The host published the dead letter twice. A destination that deduplicates keeps only one.
     let copies = if fixture.configuration().deduplicates { 1 } else { 2 };
     queues.take_copies(Role::DeadLetter, copies).await?;
     Ok(Holds)
@@ -153,7 +157,8 @@ async fn keeps_original(fixture: Fixture) -> Result<Verdict> {
     let releases = Vec::from_iter(host.source.releases("m").into_iter().take(2));
     host.check_count(&["m"], ensure_eq("the first releases", releases, vec![second, second * 2]))?;
     ensure!(!fixture.backend().exists(&missing).await?, "a publish created its destination");
-    // A message that is being republished exists twice for a moment.
+    // Waits instead of checking once, because a message that the host is republishing exists twice
+    // for a moment.
     queues.wait_for_depth(Role::Source, 1).await?;
     fixture.backend().create_queue(&missing).await?;
     queues.wait_for_depth(Role::Missing, 1).await?;
@@ -184,7 +189,7 @@ async fn failed_release(fixture: Fixture) -> Result<Verdict> {
     let host =
         queues.start_host(HostOptions { short_lease: true, ..HostOptions::default() }).await?;
     host.fail_releases(2);
-    // With two deferrals, there is a release even if a delivery is lost.
+    // Defers twice, so that the host releases the message even if its first delivery is lost.
     queues.send("m", steps([defer_ms(0), defer_ms(0), ack()])).await?;
     wait_until("the failed release is logged", || {
         !host.lines(Level::ERROR, SETTLEMENT_FAILED).is_empty()
@@ -224,8 +229,8 @@ async fn native_limit_ends_retries(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-/// The server fails to move a message that exceeds its limit. The calls stop, and the message stays
-/// at the source.
+/// Checks a server that stops delivering a message at the native limit, but fails to move it. The
+/// calls must end, and the message must stay at the source.
 async fn check_calls_end(queues: &Queues, host: &Host) -> Result<Verdict> {
     host.wait_for_calls("m", 4).await?;
     check_calls_stay_within_limit(host).await?;
@@ -235,7 +240,8 @@ async fn check_calls_end(queues: &Queues, host: &Host) -> Result<Verdict> {
     Ok(NotApplicable)
 }
 
-/// Counts only at the end, because the fifth delivery may still be on its way to the host.
+/// Checks that the native limit of 5 has ended the calls. Waits before it counts them, because the
+/// fifth delivery may still be on its way to the host.
 async fn check_calls_stay_within_limit(host: &Host) -> Result<()> {
     sleep(Duration::from_secs(10)).await;
     let calls = host.calls.len();
@@ -263,7 +269,8 @@ async fn check_calls_continue(
     ensure_increasing(&host.calls.counts("m"))?;
     let moved = fixture.backend().has_moved(&queues.names).await?;
     ensure_eq("moved by the broker", moved, false)?;
-    // A message that is being republished exists twice for a moment.
+    // Waits instead of checking once, because a message that the host is republishing exists twice
+    // for a moment.
     queues.wait_for_depth(Role::Source, 1).await?;
     fixture.backend().create_queue(&queues.queue(Role::Missing)).await?;
     queues.wait_for_depth(Role::Source, 0).await?;
@@ -315,8 +322,8 @@ async fn effective_limit(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-/// RocketMQ doesn't apply the group's retry maximum, so the host can use a higher delivery limit
-/// completely.
+/// Checks a broker that applies no limit itself, such as RocketMQ, which ignores the group's retry
+/// maximum. The handler must get all ten deliveries of `max_deliveries`, although `limit` is lower.
 async fn check_only_host_limit(
     fixture: &Fixture,
     queues: &Queues,

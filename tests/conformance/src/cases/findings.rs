@@ -1,4 +1,8 @@
-//! F-1 to F-7: the checks of a configuration together with the settings that its broker reports.
+//! Cases for *findings*: the warnings and errors that the host reports about a configuration, given
+//! the settings of the broker's queues (F-1 to F-7).
+//!
+//! The *budget* is `max_deliveries`. A *native* limit is a delivery limit that the broker applies,
+//! and an *advisory* limit is one that only other clients apply.
 
 use std::time::Duration;
 
@@ -193,8 +197,8 @@ async fn loops(fixture: Fixture) -> Result<Verdict> {
     let valid = valid_subscription(&fixture).await?;
     let to_itself = SubscriptionInfo {
         dead_letter: Some(valid.source.clone()),
-        // A higher limit would cause a second finding, because it can't be enforced for rejected
-        // copies (F-3).
+        // A higher limit would cause a second finding: the subscription would read dead letters,
+        // whose count never advances, so the limit couldn't be enforced (F-3).
         budget: Budget::Deliveries(1),
         ..valid.clone()
     };
@@ -235,6 +239,7 @@ async fn short_ttl(fixture: Fixture) -> Result<Verdict> {
             let short = with(retention.as_secs() - 1, 600);
             ensure_warning(&[short], Rule::F7, &[&format!("for {} s", retention.as_secs())])?;
         }
+        // 700 s is the window of 600 s, plus the maximum backoff and the lease.
         None => ensure_warning(&[with(699, 600)], Rule::F7, &["699 s", "for 700 s"])?,
     }
     Ok(Holds)

@@ -1,4 +1,5 @@
-//! D-5 to D-9: how jobs refuse, stop and report.
+//! Cases for *jobs*, which redrive or discard dead letters: how they refuse, stop and report (D-5
+//! to D-9). An *entry* is a dead letter's record in the host's index.
 
 use std::sync::atomic::Ordering::SeqCst;
 
@@ -88,9 +89,10 @@ async fn cancellation(fixture: Fixture) -> Result<Verdict> {
         operator.poison(tag, tag, json!({ "do": "sleep", "ms": 4_000 })).await?;
     }
 
-    // At this rate, entries begin one by one.
+    // At one entry per second, the job begins them one by one, so it can be cancelled in between.
     let slow = Redrive { rate: 1.try_into().ok(), ..Redrive::default() };
     let id = operator.begin(job(Operation::Redrive(slow), &[])).await?;
+    // The first two calls rejected the messages. The third is the first redrive.
     operator.host.wait_for_events("CallStarted", 3).await?;
     operator.dead_letters().cancel(&id).await?;
 
@@ -123,7 +125,8 @@ async fn blocked(fixture: Fixture) -> Result<Verdict> {
     let operator = Operator::start(&fixture).await?;
     let first = operator.poison("k", "first", ack()).await?;
     let second = operator.poison("k", "second", ack()).await?;
-    // Some brokers deliver both together. The result is then `handled` instead of `not-removed`.
+    // On an ordered queue, `second` waits behind `first`, so its result is `not-removed`. Some
+    // brokers deliver both together, and the result is then `handled`.
     let status =
         operator.finish(&operator.begin(job(via(Via::Handler), &[&second])).await?).await?;
     let results: Vec<_> = status.results.iter().map(|report| report.result).collect();

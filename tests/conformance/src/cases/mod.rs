@@ -1,6 +1,12 @@
-//! The cases, by rule. Each runs for every configuration, in both dispatch modes, against each of
-//! its servers. If a configuration lacks the feature that a case tests, the case checks the
-//! behaviour without it.
+//! The cases of the conformance suite. Each tests one statement of a rule in
+//! `docs/how-it-works/rules.md`.
+//!
+//! A case runs for every configuration of a broker, on each of its servers, with sequential and
+//! with concurrent calls. One such run is a *trial*. If a configuration lacks the feature that a
+//! case tests, the case checks the behaviour without it.
+//!
+//! The body of a test message is a JSON command that tells the test handler what to do. This file
+//! has the helpers that build those commands.
 
 mod batches;
 mod bindings;
@@ -50,9 +56,9 @@ pub(crate) struct Case {
     pub(crate) rule: &'static str,
     /// Distinguishes the cases of a rule.
     pub(crate) name: &'static str,
-    /// The statement, for the table.
+    /// The statement that the case tests, as the table of results shows it.
     pub(crate) statement: &'static str,
-    /// Why it doesn't apply to some configurations. A case without one must apply to all.
+    /// Why the case doesn't apply to some configurations. If this is `None`, it must apply to all.
     pub(crate) exemption: Option<&'static str>,
     pub(crate) run: fn(Fixture) -> BoxFuture<'static, Result<Verdict>>,
 }
@@ -137,12 +143,13 @@ fn reject(reason: &str) -> Value {
     json!({ "do": "reject", "reason": reason, "text": "on purpose" })
 }
 
-/// Does one step per delivery count, and repeats the last one.
+/// Builds a command that runs the first step at delivery count 0, the second at count 1, and so on.
+/// The last step also serves for all higher counts.
 fn steps(steps: impl IntoIterator<Item = Value>) -> Value {
     json!({ "do": "sequence", "steps": steps.into_iter().collect::<Vec<_>>() })
 }
 
-/// Defers while the count is below `times`, then acknowledges.
+/// Builds a command that defers while the delivery count is below `times`, and then acknowledges.
 fn defer_then_ack(times: usize) -> Value {
     steps(std::iter::repeat_n(defer(), times).chain([ack()]))
 }
@@ -163,7 +170,8 @@ fn ensure_increasing(counts: &[u32]) -> Result<()> {
 fn ensure_calls(host: &Host, tag: &str, times: usize) -> Result<()> {
     let calls = host.calls.counts(tag);
     let check = ensure_eq(&format!("calls for {tag}, counts {calls:?}"), calls.len(), times);
-    // A high count explains fewer calls, but only if the message has reached its last delivery.
+    // A lost delivery can explain too few calls, because it raises the count. Accept that excuse
+    // only if the message has reached its last delivery.
     let has_finished = calls.last().is_some_and(|count| *count as usize + 1 >= times);
     if has_finished && calls.len() < times {
         return host.check_count(&[tag], check);
@@ -176,7 +184,8 @@ fn metadata<'a>(copy: &'a Delivery, name: &str) -> &'a str {
     copy.message.headers.text(name).unwrap_or_default()
 }
 
-/// The headers of a message without a copy's metadata and SNS's, sorted by name.
+/// Returns a message's headers sorted by name, without the metadata of a dead letter and without
+/// the headers that come from SNS.
 fn user_headers(message: &Message) -> Headers {
     let mut pairs: Vec<_> = message
         .headers

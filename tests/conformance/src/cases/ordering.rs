@@ -1,4 +1,4 @@
-//! S-6: order within a key, including redeliveries.
+//! Cases for the order of messages with the same ordering key, including redeliveries (S-6).
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_contract::ports::Ordering;
@@ -74,7 +74,7 @@ pub(super) fn check_order(host: &Host, key: &str) -> Result<()> {
     Ok(())
 }
 
-/// A deferred message doesn't block others with the same key.
+/// Checks that on an unordered source, a deferred message doesn't block others with the same key.
 async fn unordered(fixture: &Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
     let host = queues.start_host(HostOptions::default()).await?;

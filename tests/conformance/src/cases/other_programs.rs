@@ -1,4 +1,5 @@
-//! D-10: another program's message comes back as it was sent.
+//! Checks that a message from a third-party client is unchanged after it was rejected and then
+//! redriven to its source (D-10).
 
 use anyhow::{Result, ensure};
 use pumphouse_broker_common::attributes::PACKED;
@@ -43,7 +44,8 @@ async fn comes_back(fixture: Fixture) -> Result<Verdict> {
     operator.host.wait_for_events("CopyPublished", count).await?;
     ensure!(operator.host.calls.len() >= 2 * count, "a message was rejected without a deferral");
 
-    // The next host has only the destination's copies, and leaves the source to the other client.
+    // Replaces the host with a paused one. The new host knows the messages only from their dead
+    // letters, and leaves the redriven messages for the other client to read.
     operator.options.is_paused = true;
     operator.replace_host().await?;
     if !operator.can_publish() {
@@ -62,7 +64,8 @@ async fn comes_back(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-/// Headers with the same name keep their order.
+/// Sorts the samples, and the parts of each, for comparison. Headers with the same name keep their
+/// order.
 fn sorted(mut samples: Vec<Sample>) -> Vec<Sample> {
     for sample in &mut samples {
         sample.sort_by(|first, other| first.0.cmp(&other.0));
@@ -77,7 +80,7 @@ fn ensure_same(sent: &[Sample], read: &[Sample]) -> Result<()> {
         parts.retain(|part| !others.contains(part));
         parts
     };
-    // This error is easier to read than the whole messages.
+    // Reports the differing parts first, because they are easier to read than the whole messages.
     let (lost, added) = (only_in(sent, read), only_in(read, sent));
     ensure!(lost.is_empty() && added.is_empty(), "lost {lost:?}, added {added:?}");
     ensure_eq("the messages", read, sent)

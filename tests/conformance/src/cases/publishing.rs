@@ -1,4 +1,5 @@
-//! P-1 to P-8, and F-5: the messages that a handler publishes.
+//! Cases for the messages that a handler publishes (P-1 to P-8, and F-5). The *original* is the
+//! message that the handler is handling. A published message's *identity* is its `idempotency-key`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -62,7 +63,8 @@ pub(super) const CASES: &[Case] = &[
     ),
 ];
 
-/// The queue of the destination `next`. Every trial has this queue anyway, so its host has no
+/// The queue behind the destination `next`, to which the handler publishes. These cases reuse the
+/// queue for invalid messages, which every trial creates anyway. Their hosts therefore have no
 /// `invalid_message`.
 pub(super) const NEXT: Role = Role::Invalid;
 
@@ -92,8 +94,8 @@ fn identity(headers: &Headers) -> Result<String> {
     Ok(headers.text(names::IDEMPOTENCY_KEY).context("a message has no identity")?.to_owned())
 }
 
-/// Removes messages from a queue until it has seen `number` identities. Returns the first message
-/// of each, in the order of their arrival.
+/// Removes messages from a queue until it has seen `number` different identities. Returns the first
+/// message with each identity, in the order of their arrival.
 pub(super) async fn take_published(
     queues: &Queues,
     role: Role,
@@ -184,7 +186,8 @@ async fn confirmed_first(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-/// Two originals each publish two equal messages. One of them is handled twice.
+/// Two originals each publish two equal messages, which makes four identities. One original is
+/// handled twice, so there are six publishes.
 async fn same_identity(fixture: Fixture) -> Result<Verdict> {
     let (queues, host) = start(&fixture, publisher()).await?;
     host.source.faults.release_acks.store(1, SeqCst);
@@ -265,7 +268,8 @@ async fn no_forged_metadata(fixture: Fixture) -> Result<Verdict> {
     let mut headers: serde_json::Map<_, _> =
         forged.into_iter().map(|name| (name.to_owned(), json!("7"))).collect();
     headers.insert(names::IDEMPOTENCY_KEY.to_owned(), json!("forged"));
-    // Sinks pack metadata into the first, and name the body's encoding in the second.
+    // The host packs its metadata into the header `pumphouse`, and names the body's encoding in
+    // `pumphouse-encoding`. So try to forge these too.
     let packed = json!({ names::REJECTION_REASON: "Unacceptable" }).to_string();
     headers.insert("pumphouse".to_owned(), json!(packed));
     headers.insert("pumphouse-encoding".to_owned(), json!("base64"));
@@ -284,7 +288,8 @@ async fn no_forged_metadata(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-/// With `max_deliveries = 1`, any failure that counted would reject the original.
+/// Uses `max_deliveries = 1`. If the missing destination counted as a failure of the message, the
+/// host would reject the original immediately.
 async fn destination_away(fixture: Fixture) -> Result<Verdict> {
     let options =
         HostOptions { budget: 1, publishes_to: vec![("next", Role::Missing)], ..publisher() };

@@ -1,4 +1,6 @@
-//! D-1 to D-4: how a dead letter gets back to its handler.
+//! Cases for redrives, which give a dead letter to its handler again (D-1 to D-4). A redrive either
+//! calls the handler directly, or publishes the message to its source. An *entry* is a dead
+//! letter's record in the host's index.
 
 use std::sync::atomic::Ordering::SeqCst;
 
@@ -84,7 +86,7 @@ async fn direct(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-/// A host that deduplicates by the header `customer`.
+/// Starts a host that deduplicates by the header `customer`.
 async fn start_deduplicating(fixture: &Fixture) -> Result<Operator> {
     let options = HostOptions { deduplicate_by: Some("customer"), ..HostOptions::budget(1) };
     Operator::start_with(fixture, options).await
@@ -102,7 +104,8 @@ async fn through_source(fixture: Fixture) -> Result<Verdict> {
     }
     operator.run(job(via(Via::Source), &[&entry]), &[Published]).await?;
     operator.wait_for_depth(0).await?;
-    // The repeat has the same deduplication id (D-2).
+    // Both redrives have published the message, with the same deduplication id (D-2). A source that
+    // deduplicates delivers it once, and other sources twice.
     let calls = if fixture.configuration().deduplicates {
         operator.queues.wait_for_depth(Role::Source, 0).await?;
         2
@@ -205,7 +208,8 @@ async fn target(fixture: Fixture) -> Result<Verdict> {
     }
     ensure_eq("calls", operator.host.calls.len(), 0)?;
     let named = Redrive { to: Some(name.clone()), ..Redrive::default() };
-    // `to` also replaces the subscription that no longer exists.
+    // With `to`, two entries now succeed: the one without metadata, and the one whose subscription
+    // no longer exists.
     let results = [Handled, Handled, Failed, Failed, Failed];
     operator.run(job(Operation::Redrive(named), &[]), &results).await?;
     operator.host.wait_for_ack("plain").await?;
@@ -219,7 +223,8 @@ async fn stays(fixture: Fixture) -> Result<Verdict> {
     for (tag, answer) in answers {
         operator.poison(tag, tag, answer).await?;
     }
-    // Must not overtake the first one, if the source is ordered.
+    // This message has the same key as `deferred`, whose redrive fails. On an ordered source, it
+    // must not overtake that message, so it isn't redriven.
     operator.poison("deferred", "behind", defer()).await?;
     operator.queues.send_message(with_header("duplicate", until_redriven("", ack()))).await?;
     operator.host.wait_for_events("CopyPublished", 5).await?;
@@ -253,7 +258,8 @@ async fn history(fixture: Fixture) -> Result<Verdict> {
     let first_error = Some(format!("{} first", entry.rejected_at.rfc3339()));
     let mut header_counts = Vec::new();
     for round in 1..=3 {
-        // The last job selects all. It must not redrive its own message again.
+        // The last job selects all dead letters. It must not also pick up the new dead letter that
+        // its own redrive causes.
         let selected: &[_] = if round < 3 { &[&entry] } else { &[] };
         operator.run(job(via(Via::Source), selected), &[Published]).await?;
         operator.host.wait_for_events("CopyPublished", round + 1).await?;
@@ -263,7 +269,8 @@ async fn history(fixture: Fixture) -> Result<Verdict> {
         let letter = operator.dead_letters().get(entry.id.clone()).await?.context("no message")?;
         header_counts.push(letter.message.headers.len());
     }
-    // A handler's rejection has no `rejectionCause`.
+    // The dead letter has all metadata except `rejectionCause`, which a handler's rejection lacks.
+    // The other five headers record the redrives.
     let metadata = names::RESERVED.len() - 1;
     ensure_eq("headers", header_counts, vec![metadata + 5; 3])?;
     Ok(Holds)

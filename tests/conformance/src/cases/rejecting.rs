@@ -1,4 +1,5 @@
-//! C-10, C-12: the destinations of rejected messages.
+//! Cases for the destination that a rejected message goes to (C-10, C-12). A *copy* is a dead
+//! letter.
 
 use anyhow::{Context, Result};
 use pumphouse_contract::Delivery;
@@ -44,7 +45,8 @@ const LEFT_TO_BROKER: &str =
 
 async fn routing(fixture: Fixture) -> Result<Verdict> {
     let (dead, invalid) = (Some(Role::DeadLetter), Some(Role::Invalid));
-    // One host at a time. With four for each trial, a full run starves its brokers on two cores.
+    // Runs one host at a time. Four concurrent hosts in each trial would leave the brokers too
+    // little CPU on a machine with two cores.
     for (dead, invalid) in [(dead, invalid), (dead, None), (None, invalid), (None, None)] {
         check_routing(&fixture, dead, invalid).await?;
     }

@@ -1,4 +1,5 @@
-//! S-2, S-3, S-4: backoff, delays, the retry window, and the three kinds of failure.
+//! Cases for backoff, delays, the retry window, and the three kinds of failure (S-2 to S-4). To
+//! *release* a message is to return it to its source, with a delay. A *copy* is a dead letter.
 
 use std::time::{Duration, Instant};
 
@@ -51,7 +52,7 @@ pub(super) const CASES: &[Case] = &[
     ),
 ];
 
-/// The broker's clock can differ slightly.
+/// How much too early a delay may seem to end, because the broker's clock can differ slightly.
 const CLOCK_TOLERANCE: Duration = Duration::from_millis(250);
 
 /// Returns the pauses between a message's calls.
@@ -95,7 +96,8 @@ async fn jitter(fixture: Fixture) -> Result<Verdict> {
     let host = queues.start_host(HostOptions { backoff, ..HostOptions::default() }).await?;
     let tags: Vec<String> = (0..6).map(|number| format!("m{number}")).collect();
     for tag in &tags {
-        // With two deferrals, there are releases even if a whole batch is lost.
+        // Defers twice, so that there are releases even if the first delivery of every message is
+        // lost.
         queues.send(tag, defer_then_ack(2)).await?;
     }
     for tag in &tags {
@@ -164,7 +166,8 @@ async fn window(fixture: Fixture) -> Result<Verdict> {
     let description = metadata(&copy, names::REJECTION_MESSAGE);
     ensure!(description.contains("retry.window is over"), "the text is {description:?}");
 
-    // On a busy machine, a call may start long after its receive, and end long after its start.
+    // Measures from the first receive to the time in the dead letter. The times of the calls won't
+    // do: on a busy machine, a call may start long after its receive, and end long after its start.
     let rejected_at = Timestamp::parse(metadata(&copy, names::REJECTION_TIMESTAMP));
     let rejected_at = rejected_at.context("the copy has no time")?;
     let first_delivery = host.source.first_delivery_at().context("not received")?;

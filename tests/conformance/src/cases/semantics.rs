@@ -1,4 +1,6 @@
-//! S-1, S-7: the capabilities of a source, and the depth of a destination.
+//! Checks that a source has the capabilities that it declares, and that a destination reports its
+//! *depth*, the number of its messages (S-1, S-7). To *settle* a message is to acknowledge it, or
+//! to *release* it back to its queue.
 
 use std::time::{Duration, Instant};
 
@@ -43,8 +45,8 @@ pub(super) const CASES: &[Case] = &[
     ),
 ];
 
-/// Even on an idle machine, the Pub/Sub emulator needs about 40 s to redeliver the unacknowledged
-/// messages of a stream.
+/// How long to wait for a redelivery. Even on an idle machine, the Pub/Sub emulator needs about 40
+/// s to redeliver the unacknowledged messages of a stream.
 const REDELIVERY_TIMEOUT: Duration = Duration::from_secs(120);
 
 async fn at_least_once(fixture: Fixture) -> Result<Verdict> {
@@ -113,7 +115,7 @@ async fn batches(fixture: Fixture) -> Result<Verdict> {
     Ok(Holds)
 }
 
-/// A receive accepts the maximum wait, and returns early when a message arrives.
+/// Checks that a receive accepts the maximum wait, and returns early when a message arrives.
 async fn long_poll(queues: &Queues, source: &dyn Source) -> Result<()> {
     let max = source.capabilities().max_wait;
     let send = async {
@@ -128,7 +130,8 @@ async fn long_poll(queues: &Queues, source: &dyn Source) -> Result<()> {
     settle(source, late, Action::Remove).await
 }
 
-/// Settles all deliveries in one request. Every second one is released, and must come back.
+/// Settles the deliveries in requests of up to `batch`. Every second delivery is released, and must
+/// come back. The others are acknowledged.
 async fn settle_together(
     source: &dyn Source,
     deliveries: &[pumphouse_contract::Delivery],
@@ -176,7 +179,8 @@ async fn delays_and_leases(fixture: Fixture) -> Result<Verdict> {
         return Ok(NotApplicable);
     }
 
-    // Let the lease expire. Its response may have been late, so measure from its earliest start.
+    // Let the lease expire. The response that began the lease may have arrived late, so measure
+    // from the earliest time at which the lease can have begun.
     drop(delivery);
     let from = requested_at.max(from + delay);
     let (delivery, _) = receive_with_lease(&*source, INSPECTION_LEASE).await?;
@@ -245,7 +249,8 @@ async fn depth(fixture: Fixture) -> Result<Verdict> {
         return Ok(NotApplicable);
     }
     ensure_eq("the depth", depth.messages, Some(3))?;
-    // If the broker doesn't report the age, the host counts the copies that it published.
+    // Only some brokers report the age. For the others, the host relies on its own record of the
+    // dead letters that it has published.
     ensure_eq(
         "whether the age is known",
         depth.oldest_age.is_some(),

@@ -1,5 +1,6 @@
-//! C-18, C-19: every delivery is settled once, and the host receives only messages that it can
-//! handle.
+//! Checks that the host receives only messages that it can handle (C-18), and that it *settles*
+//! each delivery once (C-19). To settle a delivery is to acknowledge it, or to *release* it back to
+//! its source.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -55,9 +56,11 @@ async fn drain(fixture: Fixture) -> Result<Verdict> {
         first.source.faults.hold.store(false, AtomicOrdering::SeqCst);
         Ok(())
     };
-    // The host begins to stop before the message gets through.
+    // The host begins to stop while the received message is still held back. So it must release the
+    // message without calling the handler.
     both(first.stop(), let_through).await?;
-    // A poll that was still waiting may have received the message again.
+    // There may be more than one release, because a poll that was still waiting may have received
+    // the message again.
     let released = first.events.count("ReleasedWithoutCall");
     ensure_eq("releases without a call", released, first.source.deliveries().len())?;
     ensure!(released > 0, "the message was not released");

@@ -1,4 +1,5 @@
-//! What `--cloud sqs` and `--cloud pubsub` share. See ADR 99.
+//! The common part of `--cloud sqs` and `--cloud pubsub`, which run the conformance suite in a real
+//! cloud account (ADR 99). A *trial* is one run of a test case.
 
 use std::collections::BTreeSet;
 use std::io::{Write, stdout};
@@ -12,7 +13,8 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 use tokio::time::sleep;
 
-/// AWS documents this delay for a queue's depth and policy, and Google for a seek.
+/// How long a change may take to become visible. AWS documents this delay for a queue's depth and
+/// policy, and Google for a seek.
 const CONSISTENCY_DELAY: Duration = Duration::from_mins(1);
 
 const SKIPPED: &[(&str, &str)] = &[
@@ -21,13 +23,13 @@ const SKIPPED: &[(&str, &str)] = &[
     ("D-10", "its other clients are set up only for the emulators"),
 ];
 
-/// Looks like a queue of another run.
+/// The name of a queue that seems to belong to another run. The cleanup must leave it alone.
 pub(crate) const BYSTANDER: &str = "pumphouse-test-000000000000-t0-0-source";
 
 pub(crate) struct Service {
     pub(crate) name: &'static str,
     pub(crate) permissions: &'static str,
-    /// The address of the emulator, if the environment names one.
+    /// Returns the address of the emulator, if the environment names one.
     pub(crate) emulator: fn() -> Option<String>,
     pub(crate) add: fn(&mut Suite, &Arc<CloudRun>),
 }
@@ -86,7 +88,7 @@ pub(crate) async fn check_removal(
     let mut command = Command::new(std::env::current_exe()?);
     command.args(["--cloud", service, &format!("/{}/sequential", configuration.name)]);
     command.args(["--skip=at least once", "--test-threads=1", "--color=never"]);
-    // No real credentials may reach it.
+    // Clears the environment, so that no real credentials reach the child process.
     command.env_clear().envs(variables.iter().copied()).kill_on_drop(true);
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
 

@@ -1,4 +1,5 @@
-//! The embedded broker, in memory and durable. Each trial has one broker, which its hosts share.
+//! Adapts the embedded broker to the conformance suite, in memory and on disk. Each test has one
+//! broker, which its hosts share.
 
 use std::sync::Arc;
 
@@ -85,7 +86,8 @@ impl Backend for Embedded {
         Ok(self.broker().sink(queue)?)
     }
 
-    /// The broker is part of the process, and sends no responses.
+    /// Returns `None`. The broker is part of the process, so there is no response to read a count
+    /// from.
     async fn allocations_of_counting(&self) -> Result<Option<u64>> {
         Ok(None)
     }
@@ -94,7 +96,8 @@ impl Backend for Embedded {
         self.sink(queue).await?.depth().await?.messages.context("the broker reports no depth")
     }
 
-    /// A broker in memory stays open, because a restart would lose its messages.
+    /// Closes a durable broker and opens it again. A broker in memory stays open, because a restart
+    /// would lose its messages.
     async fn restart(&self) -> Result<()> {
         if let Some(directory) = &self.directory {
             self.broker().close().await;

@@ -1,7 +1,9 @@
-//! Apache Kafka, with both protocols for consumer groups. Each topic has one partition.
+//! Adapts Apache Kafka to the conformance suite, with both protocols for consumer groups. Each
+//! topic has one partition.
 //!
-//! A subscription's group has the name of its topic. The case itself reads the source in that
-//! group, and a destination as a job would.
+//! A subscription's consumer group has the name of its topic. When a test case reads a topic
+//! itself, it uses that group for the source, and the group of the host's redrive jobs for a
+//! destination.
 
 mod samples;
 
@@ -55,7 +57,8 @@ fn source_key(topic: &str) -> String {
     format!("source.kafka = {{ topic = '{topic}', group = '{topic}', start = 'earliest' }}")
 }
 
-/// Tries again, because a server that has just started may answer too late on a busy machine.
+/// Returns the number of waiting messages. Retries for a minute, because a server that has just
+/// started may answer too late on a busy machine.
 async fn count(sink: &dyn Sink) -> Result<u64> {
     let start = Instant::now();
     loop {
@@ -69,7 +72,8 @@ async fn count(sink: &dyn Sink) -> Result<u64> {
 }
 
 impl Topics {
-    /// The case's own connection, and a topic as a source and as a destination.
+    /// Returns the test case's own connection, and two configurations for reading the topic: first
+    /// as a subscription's source, then as a dead-letter destination.
     async fn open(&self, topic: &str) -> Result<(&dyn Connection, [SourceConfig; 2])> {
         let parse = |source: &str, dead_letter: &str| {
             let text = format!(
@@ -158,7 +162,8 @@ impl Backend for Topics {
             .await?)
     }
 
-    /// A subscription may read a destination, and has another group than jobs have.
+    /// A topic is read either by a subscription or by redrive jobs, which use different consumer
+    /// groups. So this counts the waiting messages of both groups, and takes the lower number.
     async fn depth(&self, queue: &str) -> Result<u64> {
         let (connection, readers) = self.open(queue).await?;
         let mut depth = u64::MAX;
@@ -185,7 +190,8 @@ impl Backend for Topics {
         }))
     }
 
-    /// Deletes the case's groups. A redrive through the source would ask about hundreds.
+    /// Deletes this test's consumer groups. Before a redrive through the source, the host looks for
+    /// other readers, and would otherwise have to inspect hundreds of old groups.
     async fn close(&self) {
         let sources = self.sources.lock().clone();
         for source in sources {
@@ -194,7 +200,7 @@ impl Backend for Topics {
         }
     }
 
-    /// The count isn't in a response.
+    /// Returns `None`, because Kafka's responses contain no delivery count.
     async fn allocations_of_counting(&self) -> Result<Option<u64>> {
         Ok(None)
     }

@@ -1,8 +1,8 @@
 //! Runs the conformance suite on the brokers that don't run it in their own crates. See
 //! [`run_with_table`] for the variables that select trials and write the table.
 //!
-//! With `--cloud sqs` or `--cloud pubsub` as its first arguments, it tests the account that the
-//! environment names instead. It then ignores these variables and the table.
+//! With `--cloud sqs` or `--cloud pubsub` as its first arguments, this program instead tests the
+//! real cloud account that the environment names. It then ignores those variables and the table.
 
 // The compiler exceeds its default limit when it checks that the deeply nested futures of
 // RocketMQ's client are `Send`.
@@ -34,7 +34,7 @@ use anyhow::{Result, bail};
 use pumphouse_conformance::{Configuration, Suite, is_selected, run_if_worker, run_with_table};
 
 struct Broker {
-    /// Its name in `PUMPHOUSE_TEST_GROUPS`.
+    /// The name that selects this broker in `PUMPHOUSE_TEST_GROUPS`.
     group: &'static str,
     configurations: &'static [Configuration],
     add: fn(&mut Suite, Configuration),
@@ -107,14 +107,16 @@ fn run_in_cloud(arguments: &[String]) -> Result<ExitCode> {
     }
 }
 
-/// Hosts find their AWS credentials in the environment. The test servers accept any.
+/// Sets dummy AWS credentials in the environment, where hosts look for them. The test servers
+/// accept any.
 #[expect(unsafe_code, reason = "changes the environment")]
 fn set_aws_variables() {
     for name in ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] {
         // SAFETY: the program has no other thread yet.
         unsafe { std::env::set_var(name, "test") };
     }
-    // The servers use no TLS, and each host would parse the whole bundle.
+    // Without this, each host would parse the whole bundle of certificates, although the test
+    // servers use no TLS.
     // SAFETY: as above.
     unsafe { std::env::remove_var("AWS_CA_BUNDLE") };
 }

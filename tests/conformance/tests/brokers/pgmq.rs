@@ -1,4 +1,4 @@
-//! Queues in PostgreSQL. All trials share one database.
+//! Adapts queues in PostgreSQL (pgmq) to the conformance suite. All tests share one database.
 //!
 //! The case itself creates queues and counts messages with SQL, as another program would.
 
@@ -47,7 +47,8 @@ pub(crate) fn add(suite: &mut Suite, configuration: Configuration) {
     });
 }
 
-/// Removes the server's files. A static is never dropped.
+/// Stops the server and removes its files. This needs an explicit call, because a static is never
+/// dropped.
 pub(crate) fn stop_server() {
     drop(DATABASE.get().and_then(|database| database.server.lock().take()));
 }
@@ -109,7 +110,8 @@ impl Backend for Queues {
     async fn create_queue(&self, queue: &str) -> Result<()> {
         self.database.client.execute("SELECT pgmq.create($1)", &[&queue]).await?;
         if self.order == Order::ByKey {
-            // Adds the index.
+            // Opening the source with `Provision::Create` adds the index that an ordered queue
+            // needs.
             self.database.pgmq.source(queue, self.order, Provision::Create).await?;
         }
         Ok(())

@@ -1,11 +1,16 @@
-//! Google Pub/Sub, pulled or streamed, with and without ordering keys.
+//! Adapts the Google Pub/Sub emulator to the conformance suite: pulled or streamed, with and
+//! without ordering keys. A *trial* is one run of a test case.
 //!
 //! Each queue is a topic and a subscription with the same name. Hosts reach the emulator through
 //! the trial's own proxy, which counts their calls and simulates failures. The case itself reads
 //! queues without the proxy, and sends messages as another program would.
 //!
 //! Pub/Sub counts deliveries only if a subscription has a dead-letter policy, so every queue has
-//! one by default. Its limit is higher than any case needs, unless the case sets another.
+//! one by default. Its limit (the *native* limit) is higher than any case needs, unless the case
+//! sets another.
+//!
+//! A *probe* is a second subscription on a queue's topic. The suite uses it to count the queue's
+//! messages.
 
 pub(crate) mod cloud;
 mod rest;
@@ -40,7 +45,8 @@ use rest::SubscriptionSettings;
 
 const PROJECT: &str = "conformance";
 
-/// The limit and the topic of a dead-letter policy that only makes Pub/Sub count deliveries.
+/// The limit and the topic of the default dead-letter policy, whose only purpose is to make Pub/Sub
+/// count deliveries.
 const HIGH_LIMIT: u32 = 100;
 const UNUSED_TOPIC: &str = "unused";
 
@@ -59,18 +65,21 @@ const PULL: Configuration = Configuration {
     min_delivery_limit: 5,
     has_optional_counter: true,
     min_lease: SHORT_LEASE,
-    // The emulator waits until a second before a pull's deadline, so a pull times out this soon.
+    // The emulator answers an empty pull one second before its deadline, so a stall of one second
+    // already makes the pull time out.
     min_stall: Duration::from_secs(1),
     ..Configuration::new("Pub/Sub pull")
 };
-/// At the delivery limit, the emulator fails every later pull with an internal error.
+/// With ordering keys, the emulator doesn't move a message at the delivery limit. Instead, it fails
+/// every later pull with an internal error.
 const PULL_ORDERED: Configuration = Configuration {
     name: "Pub/Sub pull ordered",
     delivery_limit: DeliveryLimit::Stops,
     withholds_expired: true,
     ..PULL
 };
-/// A stream may hold a pushed message for 30 s, and adds this time to the lease.
+/// The host may buffer a streamed message for 30 s, and adds that time to the lease. So the
+/// shortest lease is 40 s.
 const STREAM: Configuration =
     Configuration { name: "Pub/Sub stream", min_lease: Duration::from_secs(40), ..PULL };
 const STREAM_ORDERED: Configuration =
@@ -187,7 +196,7 @@ impl Pubsub {
         }
     }
 
-    /// Selects the calls that hosts make about a queue.
+    /// Starts a proxy rule for the hosts' requests with this operation and queue.
     fn on(&self, operation: &str, queue: &str) -> RuleBuilder<'_, Grpc> {
         self.proxy.on(operation).when(mentions(queue))
     }
@@ -222,12 +231,14 @@ impl Backend for Pubsub {
             Some(limit) => self.create_with_limit(&source, &names.of(Role::Native), limit).await?,
             None => self.create_subscription(&source, is_counted, lease).await?,
         }
-        // A host would take the probe for another reader, and refuse to publish to the source.
+        // A source that gets redriven messages has no probe. A host would mistake the probe for
+        // another reader, and refuse to publish to the source.
         if !options.is_redriven {
             Backlog::new(&self.endpoint, PROJECT, &source).create_probe().await?;
         }
 
-        // Jobs refuse to read a subscription that has a dead-letter policy.
+        // For a redrive, the destinations have no dead-letter policy, because the host refuses to
+        // redrive from a subscription that has one.
         for role in [Role::DeadLetter, Role::Invalid] {
             self.create_subscription(&names.of(role), !options.is_redriven, LONG_LEASE).await?;
             Backlog::new(&self.endpoint, PROJECT, &names.of(role)).create_probe().await?;
@@ -306,7 +317,8 @@ impl Backend for Pubsub {
             Fault::Release => on(release).times(times).status(code::UNAVAILABLE, "scripted"),
             Fault::LostResponse => {
                 let left = AtomicU64::new(times);
-                // An empty answer has no messages.
+                // Only an answer with messages counts as lost. An answer without messages has no
+                // bytes.
                 let lost = move |answer: &[u8]| !answer.is_empty() && decrement(&left);
                 on(receive)
                     .rewrite(move |_, answer| if lost(&answer) { Vec::new() } else { answer })
@@ -357,8 +369,8 @@ async fn read_settings(
     })
 }
 
-/// Whether a request names a topic or subscription of this queue. Their full names end in the
-/// queue's name.
+/// Returns a function that checks whether a request names this queue's topic or subscription. It
+/// looks for `s/QUEUE`, which matches both `topics/QUEUE` and `subscriptions/QUEUE`.
 fn mentions(queue: &str) -> impl Fn(&[u8]) -> bool + Send + Sync + 'static {
     let name = format!("s/{queue}").into_bytes();
     move |request| request.windows(name.len()).any(|part| part == name)

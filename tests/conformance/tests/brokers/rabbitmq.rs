@@ -1,4 +1,5 @@
-//! RabbitMQ 4, with quorum queues and classic queues.
+//! Adapts RabbitMQ 4 to the conformance suite, with quorum queues and classic queues. A *trial* is
+//! one run of a test case.
 //!
 //! Hosts reach the server through the trial's own proxy, which can cut their connections. The case
 //! itself uses its queues without the proxy.
@@ -53,7 +54,7 @@ struct Rabbitmq {
     /// The options of the sources, by queue.
     options: Mutex<BTreeMap<String, QueueOptions>>,
     direct: OnceCell<Arc<dyn Connection>>,
-    /// By queue. Each has a connection.
+    /// The publisher of each queue. It is kept for reuse, because each has its own connection.
     sinks: Mutex<BTreeMap<String, Arc<dyn Sink>>>,
 }
 
@@ -79,7 +80,8 @@ impl Rabbitmq {
         )
     }
 
-    /// The connection without the proxy, and the settings of a queue.
+    /// Returns a connection that bypasses the proxy, and the configuration of this queue as a
+    /// source.
     async fn direct(&self, queue: &str) -> Result<(&dyn Connection, SourceConfig)> {
         let text = format!(
             "rabbitmq = {{ addresses = ['{}'], provision = 'assume' }}\n\
@@ -205,7 +207,8 @@ impl Backend for Rabbitmq {
         Ok(Some(RawMessage { body, metadata }))
     }
 
-    /// The source reads the count together with the rest of the message.
+    /// Returns `None`. The source decodes the count together with the rest of the message, so there
+    /// is no separate step to measure.
     async fn allocations_of_counting(&self) -> Result<Option<u64>> {
         Ok(None)
     }

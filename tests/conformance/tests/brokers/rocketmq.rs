@@ -1,13 +1,15 @@
-//! Apache RocketMQ 5, with normal topics and FIFO topics.
+//! Adapts Apache RocketMQ 5 to the conformance suite, with normal topics and FIFO topics. A *trial*
+//! is one run of a test case.
 //!
-//! Each queue is a topic and a consumer group with the same name. Hosts reach the name server and
-//! the broker through the trial's own proxy, which counts their calls and simulates failures. The
-//! case itself reads queues without the proxy, and sends messages as another program would.
+//! Each of the suite's queues is a topic and a consumer group with the same name. Hosts reach the
+//! name server and the broker through the trial's own proxy, which counts their calls and simulates
+//! failures. The case itself reads without the proxy, and sends messages as another program would.
 //!
-//! A FIFO topic keeps its order per queue, so two message groups wait for each other if they share
-//! a queue. Cases that need independent groups use names that fall on different queues. With eight
-//! queues, `a`, `b` and `c` are on 1, 2 and 3, and eight names that end in consecutive digits are
-//! on eight different queues.
+//! RocketMQ splits a topic into partitions, which it also calls queues. A FIFO topic keeps its
+//! order per partition, so two ordering keys wait for each other if they share one. Cases that need
+//! independent keys therefore use names that hash to different partitions. With eight partitions,
+//! `a`, `b` and `c` go to 1, 2 and 3, and eight names that end in consecutive digits all go to
+//! different ones.
 
 mod samples;
 mod wire;
@@ -33,10 +35,11 @@ use pumphouse_test_brokers::remoting::{self, Answer, RemotingProxy, Request, cod
 use pumphouse_test_brokers::{RocketMq, Setup, TopicKind};
 use tokio::sync::{Mutex, OnceCell};
 
-/// Number of queues per topic.
+/// The number of partitions ("queues") of each topic.
 const QUEUES: u32 = 8;
 
-/// Number of queues in which the broker stores expired checkpoints.
+/// The number of partitions in the broker's internal revive topic, where it records leases so that
+/// it can redeliver a message when its lease expires.
 const REVIVE_QUEUES: u32 = 2;
 
 /// Calls that hosts make regardless of messages, including those to the name server.
@@ -47,7 +50,7 @@ const PERIODIC_CALLS: [i32; 4] = [
     code::GET_BROKER_CLUSTER_INFO,
 ];
 
-/// RocketMQ limits only the total size of the headers, to 32 KiB.
+/// RocketMQ has no maximum number of headers. It only limits their total size to 32 KiB.
 const NORMAL: Configuration = Configuration {
     delays_messages: true,
     decodes_everything: false,
@@ -67,7 +70,7 @@ pub(crate) fn add(suite: &mut Suite, configuration: Configuration) {
     suite.add_on(configuration, "rocketmq", move || Rocketmq::connect(configuration));
 }
 
-/// The server, and the objects that all trials share with it.
+/// The server and its clients, which all trials share.
 struct Service {
     server: RocketMq,
     broker: String,
@@ -77,8 +80,8 @@ struct Service {
 }
 
 impl Service {
-    /// The broker checks for expired leases more often than by default. It still adds two seconds
-    /// to each lease.
+    /// Starts a broker that checks for expired leases more often than by default. Even so, each
+    /// lease lasts two seconds longer than requested.
     async fn start() -> Result<Self> {
         let setup = Setup::default()
             .setting("reviveQueueNum", &REVIVE_QUEUES.to_string())
@@ -101,7 +104,8 @@ struct Rocketmq {
     service: &'static Service,
     is_fifo: bool,
     proxy: RemotingProxy,
-    /// By queue. Each one remembers how far it has read.
+    /// The counter of each queue's waiting messages. It is kept because it remembers how far it has
+    /// read.
     backlogs: Mutex<BTreeMap<String, Backlog>>,
     /// The number of responses with messages to lose, by topic.
     lost: Arc<Lock<BTreeMap<String, u64>>>,
@@ -200,7 +204,8 @@ impl Backend for Rocketmq {
             self.create_queue(&names.of(role)).await?;
         }
 
-        // Jobs read with a separate group, which ignores the order.
+        // Redrive jobs read the dead letters with a separate, unordered consumer group. So count
+        // that group's waiting messages.
         if options.is_redriven {
             let queue = names.of(Role::DeadLetter);
             let backlog = Backlog::new(&self.service.log, &queue, DEAD_LETTER_GROUP, QUEUES, false);
@@ -341,13 +346,14 @@ fn operation_name(code: i32) -> String {
 }
 
 /// Whether a request names this topic or its retry topic. Version 2 of the send request has field
-/// names of one letter.
+/// names of one letter, and `b` is its topic.
 fn is_about(request: &Request, queue: &str) -> bool {
     let topic = request.field("topic").or_else(|| request.field("b")).unwrap_or_default();
     topic == queue || topic.strip_prefix("%RETRY%").is_some_and(|rest| rest.starts_with(queue))
 }
 
-/// Removes the messages from an answer.
+/// Simulates a lost response: if `lost` asks for it, turns an answer with messages into an empty
+/// poll.
 fn drop_messages(lost: &Lock<BTreeMap<String, u64>>, request: &Request, answer: &mut Answer) {
     let mut lost = lost.lock();
     let left = request.field("topic").and_then(|topic| lost.get_mut(topic));

@@ -1,4 +1,5 @@
-//! SQS, with messages sent directly or through SNS.
+//! Adapts emulators of SQS to the conformance suite, with messages sent directly or through SNS. A
+//! *trial* is one run of a test case.
 //!
 //! Hosts reach the server through the trial's own proxy, which counts their calls and simulates
 //! failures. The case itself reads queues without the proxy, and sends messages as another program
@@ -43,7 +44,8 @@ const OPERATIONS: Operations = Operations {
     publish: "SendMessage",
 };
 
-/// Calls with which hosts measure the depth of their destinations, regardless of messages.
+/// The requests with which hosts regularly count the messages in their destinations. They don't
+/// belong to any message, so `calls` leaves them out.
 const PERIODIC_CALLS: [&str; 2] = ["GetQueueAttributes", "GetQueueUrl"];
 
 const STANDARD_QUEUE: Configuration = Configuration {
@@ -92,8 +94,8 @@ fn has_topic(configuration: Configuration) -> bool {
     [SNS_RAW, SNS_ENVELOPED, SNS_FIFO].contains(&configuration)
 }
 
-/// With raw delivery, each destination's queue has a topic with the same name, and handlers publish
-/// there.
+/// Whether handlers publish through SNS, which they do in the configurations with raw delivery.
+/// Each destination queue then subscribes to a topic with the same name.
 fn publishes_to_topics(configuration: Configuration) -> bool {
     [SNS_RAW, SNS_FIFO].contains(&configuration)
 }
@@ -136,7 +138,7 @@ impl Sqs {
         Ok(())
     }
 
-    /// Selects the calls that hosts make about a queue.
+    /// Starts a proxy rule for the hosts' requests with this operation and queue.
     fn on(&self, operation: &str, queue: String) -> RuleBuilder<'_, SqsHttp> {
         self.proxy.on(operation).when(move |request| names_queue(request, &queue))
     }
@@ -166,7 +168,8 @@ impl Backend for Sqs {
     }
 
     fn section_keys(&self) -> String {
-        // A host learns the size limit of a queue when it validates it.
+        // A host learns a queue's size limit only by validating the queue, so cases with a limit
+        // need `validate`.
         let provision = if self.has_size_limit.load(SeqCst) { "validate" } else { "assume" };
         let endpoint = self.proxy.endpoint();
         format!("region = '{REGION}'\nendpoint = '{endpoint}'\nprovision = '{provision}'")
@@ -188,7 +191,7 @@ impl Backend for Sqs {
         if !publishes_to_topics(self.configuration) {
             return self.sink_value(queue);
         }
-        // The source's topic has another name.
+        // A destination's topic has the name of its queue, but the source's topic ends in `-topic`.
         format!("{{ sqs.topic = '{}' }}", queue.replace("-source", "-topic"))
     }
 
@@ -216,7 +219,8 @@ impl Backend for Sqs {
     async fn create_queue(&self, queue: &str) -> Result<()> {
         self.client.sink(SinkSpec::new(queue, Provision::Create)).await?;
         if publishes_to_topics(self.configuration) {
-            // A host may already publish, and a topic drops messages until it has a subscription.
+            // A host may already be publishing, and a topic drops messages until it has a
+            // subscription. So the proxy blocks publishes until the queue has subscribed.
             let is_ready = Arc::new(AtomicBool::new(false));
             let flag = is_ready.clone();
             self.proxy.on("PublishBatch").when(move |_| !flag.load(SeqCst)).drop_before();
@@ -396,7 +400,7 @@ pub(super) struct SqsMessage {
 pub(super) struct Attribute {
     pub(super) name: String,
     pub(super) data_type: &'static str,
-    /// Bytes are base64.
+    /// The value as text. A binary value is in base64.
     pub(super) value: String,
 }
 

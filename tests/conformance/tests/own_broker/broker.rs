@@ -1,4 +1,5 @@
-//! Makes `source.tiny.queue` and `dead_letter.tiny.queue` work in a configuration.
+//! Plugs the example broker `tiny` into the host. It reads `source.tiny.queue` and
+//! `dead_letter.tiny.queue` from a configuration, and opens those queues.
 
 use std::future::ready;
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 //!
 //! - `queue.rs` receives, settles and publishes.
 //! - `broker.rs` reads the broker's keys of the configuration, and opens its queues.
-//! - This file tells the suite how to use it.
+//! - This file tells the suite how to use the broker.
 
 mod broker;
 mod queue;
@@ -76,7 +76,8 @@ impl Backend for TinyBackend {
         Ok(self.open(queue))
     }
 
-    /// The broker is part of the process, and sends no responses.
+    /// Returns `None`. The broker is part of the process, so there is no response to read a count
+    /// from.
     async fn allocations_of_counting(&self) -> Result<Option<u64>> {
         Ok(None)
     }

@@ -1,4 +1,5 @@
-//! Unordered queues in memory, with leases and a delivery counter.
+//! The queues of the example broker `tiny`. They are unordered and in memory, with leases and a
+//! delivery counter. To *settle* a delivery is to remove its message, or to release it for a retry.
 
 use std::collections::HashMap;
 use std::future::ready;
@@ -45,7 +46,8 @@ pub(crate) struct Stored {
 }
 
 impl Stored {
-    /// Only the latest delivery can be settled.
+    /// Returns the receipt of the latest delivery. It contains the number of deliveries, so the
+    /// receipt of an earlier delivery no longer matches.
     fn receipt(&self) -> Receipt {
         format!("{}/{}", self.message.id, self.deliveries).into()
     }

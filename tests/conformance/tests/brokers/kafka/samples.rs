@@ -1,11 +1,12 @@
-//! Sends and reads with Kafka's Java client.
+//! Sends and reads sample messages with Kafka's Java client. The conformance suite compares what
+//! was sent with what comes back after a redrive.
 
 use anyhow::Result;
 use pumphouse_conformance::Sample;
 use pumphouse_test_brokers::Kafka;
 use serde_json::json;
 
-/// Each character is one byte.
+/// Bytes as a string in which each character stands for one byte. `None` is Kafka's null.
 type Bytes = Option<String>;
 /// The key, the value and the headers.
 type Record = (Bytes, Bytes, Vec<(String, Bytes)>);
@@ -39,7 +40,8 @@ pub(super) async fn send(server: &Kafka, topic: &str) -> Result<Vec<Sample>> {
     Ok(serde_json::from_value::<Vec<Record>>(records)?.into_iter().map(describe).collect())
 }
 
-/// Skips the `count` originals.
+/// Reads the redriven records. The topic still has the `count` originals before them, so those are
+/// skipped.
 pub(super) async fn read(server: &Kafka, topic: &str, count: usize) -> Result<Vec<Sample>> {
     let records: Vec<Record> = server.call(json!({ "do": "read-bytes", "topic": topic })).await?;
     Ok(records.into_iter().skip(count).map(describe).collect())

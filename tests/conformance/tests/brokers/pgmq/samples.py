@@ -32,7 +32,7 @@ def describe(body, headers):
 def send(queue):
     for body, headers in MESSAGES:
         client.send(queue, body, headers=headers)
-    # The client sends JSON's null, but not SQL's.
+    # The client turns None into JSON's null. A body that is SQL's NULL needs a direct call.
     with client.pool.connection() as connection:
         connection.execute("SELECT pgmq.send(%s, NULL::jsonb)", [queue])
     return [describe(*message) for message in MESSAGES + [(None, None)]]

@@ -1,4 +1,9 @@
-//! Pub/Sub in the project that the environment names. All requests have the host's credentials.
+//! Adapts the real Google Pub/Sub to the conformance suite, in the project that the environment
+//! names. The suite's own requests use the same credentials as the host.
+//!
+//! Each queue is a topic and a subscription with the same name. A *probe* is a second subscription
+//! on that topic, with which the suite counts the queue's messages. `native` is a subscription's
+//! dead-letter policy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -59,7 +64,8 @@ fn add(suite: &mut Suite, run: &Arc<CloudRun>) {
     for &configuration in CONFIGURATIONS {
         let mut expected = configuration;
         if !SERVICE.is_emulated() {
-            // Only the emulator is excused for these faults.
+            // The configurations allow for some of the emulator's bugs. The real service must
+            // behave correctly.
             expected.delivery_limit = DeliveryLimit::Moves;
             expected.withholds_expired = false;
             expected.min_stall = Configuration::new(configuration.name).min_stall;
@@ -69,7 +75,7 @@ fn add(suite: &mut Suite, run: &Arc<CloudRun>) {
     }
 }
 
-/// Checks the credentials before anything is created.
+/// Connects, and makes one request to check the credentials before anything is created.
 async fn new_client(prefix: &str) -> Result<Pubsub> {
     let client = Pubsub::connect(PubsubSettings::default(), Arc::new(SystemClock::new())).await?;
     timeout(CONNECT_TIMEOUT, topic_exists(&client, &format!("{prefix}check"))).await??;
@@ -145,7 +151,8 @@ impl CloudPubsub {
         }
     }
 
-    /// Uses the host's code, which also grants the roles without which Google doesn't count.
+    /// Creates the topics and subscriptions of `spec` with the host's own code. That code also
+    /// grants the IAM roles without which Google doesn't count deliveries.
     async fn provision(&self, spec: SourceSpec) -> Result<()> {
         let mut resources = Vec::new();
         if let Some(native) = &spec.native {
@@ -170,7 +177,8 @@ impl CloudPubsub {
             .await
     }
 
-    /// Gives the probe exactly the queue's unacknowledged messages. Returns the snapshot.
+    /// Takes a snapshot of the queue and seeks the probe to it. The probe then has exactly the
+    /// queue's unacknowledged messages. Returns the snapshot.
     async fn seek_probe(&self, queue: &str) -> Result<Resource> {
         let id = format!("{queue}-{}", self.next_snapshot.fetch_add(1, Ordering::SeqCst));
         let name = full_name(&self.client, "snapshots", &id)?;
@@ -235,7 +243,8 @@ impl Backend for CloudPubsub {
     fn source_keys(&self, names: &QueueNames, role: Role) -> String {
         let mut spec = self.spec(&names.of(role));
         if let Some(native) = &mut spec.native {
-            // As with the other backend, hosts don't know the queue that the case inspects.
+            // Hosts are always given a placeholder as the policy's topic, as in the emulator's
+            // backend. They never learn of the topic that the case inspects.
             native.dead_letter = names.named("unused");
         }
         source_keys(&spec)
@@ -250,7 +259,7 @@ impl Backend for CloudPubsub {
             let (queue, is_source) = (names.of(role), role == Role::Source);
             let native = match options.native {
                 Some(limit) if is_source => Some(policy(&names.of(Role::Native), limit)),
-                // Jobs refuse to read a subscription that has a dead-letter policy.
+                // The host refuses to redrive from a subscription that has a dead-letter policy.
                 _ if options.is_redriven || (is_source && options.without_counter) => None,
                 _ => Some(policy(&names.named("unused"), HIGH_LIMIT)),
             };
@@ -258,7 +267,8 @@ impl Backend for CloudPubsub {
             self.created.lock().insert(queue.clone(), (native, lease));
             self.provision(self.spec(&queue)).await?;
 
-            // A host would take the probe for another reader, and refuse to publish to the source.
+            // A source that gets redriven messages has no probe. A host would mistake the probe for
+            // another reader, and refuse to publish to the source.
             if !(is_source && options.is_redriven) {
                 self.create_probe(&queue).await?;
             }
@@ -267,12 +277,13 @@ impl Backend for CloudPubsub {
             self.create_probe(&names.of(Role::Native)).await?;
         }
 
-        // New roles don't take effect immediately.
+        // Waits because the new IAM roles don't take effect immediately.
         sleep(SERVICE.consistency_delay()).await;
         Ok(())
     }
 
-    /// A host that has found the topic missing waits for its subscription before it publishes.
+    /// Hosts may already be trying to publish. That is safe, because a host that has found a topic
+    /// missing doesn't publish until the topic has a subscription.
     async fn create_queue(&self, queue: &str) -> Result<()> {
         self.provision(self.spec(queue)).await?;
         self.create_probe(queue).await
@@ -294,7 +305,8 @@ impl Backend for CloudPubsub {
         Ok(self.client.sink(SinkSpec::new(queue, Provision::Assume)).await?)
     }
 
-    /// Counts like `Backlog`, but waits until the seek has taken effect.
+    /// Counts the queue's messages by pulling them from the probe. Unlike `Backlog`, which does
+    /// that for the emulator, this first waits until the seek has taken effect.
     async fn depth(&self, queue: &str) -> Result<u64> {
         let snapshot = self.seek_probe(queue).await?;
         sleep(self.depth_delay()).await;
@@ -368,7 +380,8 @@ impl Backend for CloudPubsub {
     }
 }
 
-/// Uses a separate project, because other trials would change the list of resources.
+/// Checks on the emulator that an interrupted cloud run removes its own resources and no others.
+/// Uses a separate project, because other tests would change the list of resources.
 pub(crate) async fn removes_only_its_resources() -> Result<()> {
     let endpoint = EMULATOR.get_or_try_init(PubsubEmulator::start).await?.endpoint();
     let topic = format!("projects/cloud/topics/{BYSTANDER}");

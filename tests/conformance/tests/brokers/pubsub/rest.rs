@@ -1,4 +1,5 @@
-//! Uses Pub/Sub as another program would: through its REST interface, without the proxy.
+//! Lets the conformance suite use the Pub/Sub emulator as another program would: through its REST
+//! interface, and not through the proxy that counts and breaks the hosts' requests.
 
 use std::collections::HashMap;
 use std::time::Duration;

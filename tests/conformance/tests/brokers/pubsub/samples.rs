@@ -1,4 +1,5 @@
-//! Sends and reads with Google's client, which the host doesn't use.
+//! Sends and reads sample messages with Google's client, which the host doesn't use. The
+//! conformance suite compares what was sent with what comes back after a redrive.
 
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ fn messages() -> [Message; 3] {
         ("googclient_traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"),
         ("googclient_tracestate", "a=b"),
     ];
-    // A redrive needs the other five.
+    // Pub/Sub allows 100 attributes, and a redrive adds five.
     let many = (0..95).map(|number| (format!("a{number}"), "v"));
     [
         Message::new()
@@ -33,8 +34,9 @@ fn messages() -> [Message; 3] {
             .set_attributes(attributes)
             .set_ordering_key("a kéy"),
         Message::new().set_attributes(many).set_ordering_key("another key"),
-        // Only one has no key. On an ordered subscription, the emulator would otherwise deliver the
-        // second twice, if it is leased when the first one's delay ends.
+        // Only one message may lack an ordering key. With two such messages on an ordered
+        // subscription, the emulator delivers the second twice if it is leased when the first one's
+        // delay ends.
         Message::new().set_data("only a body"),
     ]
 }
@@ -64,7 +66,8 @@ pub(super) async fn read(endpoint: &str, queue: &str, count: usize) -> Result<Ve
         let (mut message, handler) =
             timeout(TIMEOUT, stream.next()).await?.context("the stream ended")??;
         handler.ack();
-        // The host adds the standard names of Google's trace context.
+        // Ignores these two headers, which the host adds as standard names for Google's
+        // `googclient_` trace attributes.
         message.attributes.retain(|name, _| name != "traceparent" && name != "tracestate");
         samples.push(describe(message));
     }

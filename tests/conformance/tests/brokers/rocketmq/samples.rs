@@ -1,4 +1,5 @@
-//! Sends and reads with RocketMQ's Java client.
+//! Sends and reads sample messages with RocketMQ's Java client. The conformance suite compares what
+//! was sent with what comes back after a redrive.
 
 use std::time::Duration;
 
@@ -7,7 +8,8 @@ use pumphouse_conformance::Sample;
 use pumphouse_contract::copy::names::REDRIVEN_FROM;
 use pumphouse_test_brokers::{JavaClient, JavaMessage, RocketMq};
 
-/// The client and the broker add these. The host adds the last one, for a `TRACE_CONTEXT`.
+/// Properties that the comparison ignores, because the client or the broker adds them. The
+/// exception is `traceparent`, which the host adds to a message that has a `TRACE_CONTEXT`.
 const ADDED: [&str; 9] = [
     "CLUSTER",
     "CONSUME_START_TIME",
@@ -39,7 +41,7 @@ fn describe(body: &[u8], flag: i32) -> Sample {
 
 pub(super) async fn send(server: &RocketMq, topic: &str, is_fifo: bool) -> Result<Vec<Sample>> {
     let group: &[_] = if is_fifo { &[("__SHARDINGKEY", "b")] } else { &[] };
-    // The client compresses the second body.
+    // The second body is large enough that the client compresses it.
     let contents =
         [(Vec::from_iter(0..=u8::MAX), -7, &PROPERTIES[..]), (vec![b'x'; 5_000], 0, group)];
 
@@ -58,7 +60,8 @@ pub(super) async fn send(server: &RocketMq, topic: &str, is_fifo: bool) -> Resul
     Ok(samples)
 }
 
-/// Uses a new group, which also gets the originals.
+/// Reads the redriven messages. A new consumer group also gets the `count` originals, so this
+/// receives twice as many and drops those.
 pub(super) async fn read(server: &RocketMq, topic: &str, count: usize) -> Result<Vec<Sample>> {
     let (client, group) = (JavaClient::new(&server.namesrv()), format!("{topic}-java"));
     server.create_group(&group, false).await?;

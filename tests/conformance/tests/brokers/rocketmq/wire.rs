@@ -1,5 +1,5 @@
-//! Uses RocketMQ as another program would: with requests of the remoting protocol, without the
-//! proxy.
+//! Lets the conformance suite use RocketMQ as another program would. It sends requests in
+//! RocketMQ's own "remoting" protocol, directly to the broker.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +30,8 @@ pub(super) async fn exists(broker: &str, topic: &str) -> Result<bool> {
     Ok(answer.code == code::SUCCESS)
 }
 
-/// Returns the metadata of a rejected copy, from plain and from packed properties.
+/// Returns the properties of a dead letter, including the metadata that the host has packed into
+/// the JSON property `pumphouse`.
 pub(super) fn metadata(message: &StoredMessage) -> Result<BTreeMap<String, String>> {
     let mut metadata = message.properties.clone();
     if let Some(packed) = metadata.remove("pumphouse") {

@@ -1,4 +1,5 @@
-//! SQS and SNS in the account that the environment names. All requests are signed.
+//! Adapts the real SQS and SNS to the conformance suite, in the AWS account that the environment
+//! names. All requests go through the AWS SDK, because they must be signed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -48,7 +49,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 static CLIENT: OnceCell<Sqs> = OnceCell::const_new();
 
-/// An `https` URL may be a private endpoint of AWS.
+/// Returns the emulator's URL, if the environment names one. Only `http` counts, because an `https`
+/// URL may be a private endpoint of the real AWS.
 fn emulator() -> Option<String> {
     let url = variable("AWS_ENDPOINT_URL_SQS").or_else(|| variable("AWS_ENDPOINT_URL"));
     url.filter(|url| url.starts_with("http://"))
@@ -62,7 +64,7 @@ fn add(suite: &mut Suite, run: &Arc<CloudRun>) {
     }
 }
 
-/// Checks the credentials before anything is created.
+/// Connects, and makes one request to check the credentials before anything is created.
 async fn new_client(prefix: &str) -> Result<Sqs> {
     let client = Sqs::connect(SqsSettings::default(), Arc::new(SystemClock::new())).await?;
     let request = client.sdk_clients().0.get_queue_url().queue_name(format!("{prefix}check"));
@@ -83,7 +85,8 @@ fn none_if_missing<T, E: ProvideErrorMetadata>(result: Result<T, E>) -> Result<O
 #[derive(Debug, Clone, PartialEq)]
 enum Resource {
     Queue(String),
-    /// With the queue's subscription. It is created after the queue, and removed before it.
+    /// A topic, together with the subscription of `queue` to it. The topic is created after the
+    /// queue and removed before it, because its ARN is derived from the queue's.
     Topic {
         name: String,
         queue: String,
@@ -123,7 +126,7 @@ impl CloudSqs {
         self.find_url(queue).await?.with_context(|| format!("queue {queue} doesn't exist"))
     }
 
-    /// A topic has the same region and account as its queue.
+    /// Derives a topic's ARN from the ARN of its queue, which has the same region and account.
     async fn topic_arn(&self, topic: &str, queue: &str) -> Result<String> {
         let found = self.client.properties(&SourceSpec::new(queue, Provision::Assume)).await?;
         let arn = found.arn.context("the queue has no ARN")?;
@@ -220,7 +223,8 @@ impl Backend for CloudSqs {
     }
 
     fn section_keys(&self) -> String {
-        // A host learns the size limit of a queue when it validates it.
+        // A host learns a queue's size limit only by validating the queue, so cases with a limit
+        // need `validate`.
         let provision = if self.has_size_limit.load(SeqCst) { "validate" } else { "assume" };
         format!("provision = '{provision}'")
     }
@@ -260,7 +264,7 @@ impl Backend for CloudSqs {
         self.resources.create(resources, Box::pin(creation)).await?;
 
         if has_topic(self.configuration) {
-            // SNS drops messages until the queue's policy takes effect.
+            // Waits because SNS drops messages until the queue's policy takes effect.
             sleep(SERVICE.consistency_delay()).await;
         }
         Ok(())
@@ -294,7 +298,8 @@ impl Backend for CloudSqs {
     }
 
     async fn depth(&self, queue: &str) -> Result<u64> {
-        // An outdated 0 would let a check pass.
+        // SQS updates its counts late, so wait first. An outdated 0 would let a check pass by
+        // mistake.
         sleep(self.depth_delay()).await;
         let url = self.url(queue).await?;
         let request = self.sqs.get_queue_attributes().queue_url(url);
@@ -348,7 +353,8 @@ impl Backend for CloudSqs {
     }
 }
 
-/// Starts a separate server, because other trials would change the list of resources.
+/// Checks on an emulator that an interrupted cloud run removes its own resources and no others.
+/// Starts a separate server, because other tests would change the list of resources.
 pub(crate) async fn removes_only_its_resources() -> Result<()> {
     let server = Fauxqs::start().await?;
     let endpoint = server.endpoint();

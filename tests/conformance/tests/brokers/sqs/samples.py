@@ -11,7 +11,7 @@ def text(value, data_type="String"):
     return {"DataType": data_type, "StringValue": value}
 
 
-# A redrive needs the tenth attribute.
+# Only nine attributes: SQS allows ten, and a redrive adds one.
 ATTRIBUTES = {
     "text": text(' blå, "quoted" & <marked>'),
     "label": text("7", "String.order id"),
