@@ -1,4 +1,5 @@
-//! The types that describe a server. `backends/mod.rs` has the list.
+//! Describes a test server to this crate's command-line program. `backends/mod.rs` lists the
+//! servers.
 
 use std::any::Any;
 use std::path::PathBuf;
@@ -8,7 +9,8 @@ use crate::Error;
 
 type Task<T> = Pin<Box<dyn Future<Output = Result<T, Error>>>>;
 
-/// A server, as the command line installs and starts it. Tests use its own type instead.
+/// A server that the command-line program can install and start. Tests use the server's specific
+/// type instead, such as `Kafka`.
 #[derive(Debug)]
 pub struct ServerKind {
     /// Its name on the command line.
@@ -22,7 +24,7 @@ pub struct ServerKind {
 /// A server of any kind.
 #[derive(Debug)]
 pub struct RunningServer {
-    /// What a client connects to.
+    /// The address that clients connect to.
     pub address: String,
     /// The server ends when this is dropped.
     pub handle: Box<dyn Any>,

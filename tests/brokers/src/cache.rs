@@ -1,4 +1,5 @@
-//! The folders of installed servers and of running ones.
+//! Chooses the folders in which test servers are installed, and in which running ones keep their
+//! data.
 
 use std::env;
 use std::path::{Path, PathBuf};
@@ -10,13 +11,13 @@ use crate::Error;
 /// workspace.
 const CACHE_VARIABLE: &str = "PUMPHOUSE_TEST_CACHE";
 
-/// The age at which the files of servers that didn't clean up are removed.
+/// The age at which a run's folder is removed, if its test process didn't clean up.
 const STALE_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A file system in memory. Doesn't exist on every system.
 const SHARED_MEMORY: &str = "/dev/shm";
-/// The maximum use of a disk, in percent. RocketMQ checks the disk every ten seconds and rejects
-/// messages at 90 %.
+/// How full a disk may be, in percent. This leaves a margin, because RocketMQ checks the disk every
+/// ten seconds and rejects messages at 90 %.
 const MAX_DISK_USE: u64 = 80;
 /// Enough for what the servers of a few tests write, in bytes.
 const MIN_FREE_BYTES: u64 = 2 << 30;
@@ -35,13 +36,13 @@ pub(crate) fn workspace() -> PathBuf {
     package.ancestors().nth(2).unwrap_or(package).to_path_buf()
 }
 
-/// Creates a folder for one running server. It is removed with its handle.
+/// Creates a folder for one running server. The folder is removed when the result is dropped.
 pub(crate) fn run_directory(server: &'static str) -> Result<tempfile::TempDir, Error> {
     directory_in(&root().join("run"), server)
 }
 
-/// Does the same for a server that rejects messages if the disk is nearly full. Uses memory if the
-/// disk has little space.
+/// Like `run_directory`, for a server that rejects messages if the disk is nearly full. Uses a file
+/// system in memory if the disk has little space.
 ///
 /// # Errors
 /// Both the disk and the memory have too little space.
@@ -61,7 +62,8 @@ pub(crate) fn run_directory_with_space(server: &'static str) -> Result<tempfile:
     Err(Error::Start { server, detail })
 }
 
-/// Also false if the folder can't be created or checked.
+/// Whether the folder's file system has enough free space. False if the folder can't be created or
+/// checked.
 fn has_space(folder: &Path) -> bool {
     let disk = std::fs::create_dir_all(folder).and_then(|()| Ok(rustix::fs::statvfs(folder)?));
     let Ok(disk) = disk else { return false };
@@ -79,7 +81,8 @@ fn directory_in(runs: &Path, server: &'static str) -> Result<tempfile::TempDir, 
         .map_err(Error::path("creating a folder in", runs))
 }
 
-/// Ignores errors, because the next start tries again.
+/// Removes old folders that earlier runs left behind. Ignores errors, because the next start tries
+/// again.
 fn remove_stale(runs: &Path) {
     let Ok(entries) = std::fs::read_dir(runs) else { return };
     for entry in entries.flatten().filter(|entry| is_stale(&entry.path())) {

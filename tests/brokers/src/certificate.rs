@@ -1,3 +1,5 @@
+//! Generates TLS certificates for test servers and their clients.
+
 use std::io;
 use std::path::Path;
 
@@ -37,7 +39,8 @@ impl Certificate {
     }
 }
 
-/// Writes an authority's `ca.pem`, and a `NAME.pem` and `NAME.key` that it has signed for each name.
+/// Creates a certificate authority, and writes it to `ca.pem`. For each name, writes a certificate
+/// `NAME.pem` that the authority has signed, and its key `NAME.key`.
 pub(crate) fn write_with_authority(folder: &Path, names: &[&str]) -> Result<(), Error> {
     let generate = || -> Result<_, rcgen::Error> {
         let mut authority = CertificateParams::default();

@@ -72,7 +72,8 @@ async fn forward(mut client: TcpStream, server: String, delay: Duration) -> io::
     };
     let send_replies = async {
         while let Some((due, bytes)) = in_transit.recv().await {
-            // Tokio's timer rounds up to a millisecond, which would hide a slower client.
+            // Sleeps on a thread, because Tokio's timer rounds up to a millisecond. That extra
+            // delay would hide small differences in a client's speed.
             spawn_blocking(move || thread::sleep(due.duration_since(Instant::now()))).await?;
             to_client.write_all(&bytes).await?;
         }

@@ -16,14 +16,15 @@ use crate::{Error, cache};
 
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
-/// Longer than `FETCH_TIMEOUT`, because another process may be installing the same server.
+/// How long to wait while another process installs the same server. That can take up to
+/// `FETCH_TIMEOUT`, so this is longer.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(11 * 60);
 const LOCK_POLL: Duration = Duration::from_millis(200);
 
 const OUTPUT_TAIL: usize = 2_000;
 
-/// Only the fast compiler and no check of the bytecode, because a test's Java program runs for
-/// seconds.
+/// Options that make Java start quickly: only the fast compiler, and no verification of the
+/// bytecode. A test's Java program often runs for only seconds.
 pub(crate) const JVM_OPTIONS: [&str; 4] = [
     "-XX:+UseSerialGC",
     "-XX:TieredStopAtLevel=1",
@@ -65,7 +66,8 @@ pub(crate) const MAVEN: Step = Step {
     ],
 };
 
-/// Installs the packages in `packages.txt` from conda-forge into `server`. Leaves `downloads`.
+/// Installs the packages in `packages.txt` from conda-forge into the folder `server`. Leaves the
+/// folder `downloads` behind.
 pub(crate) const MICROMAMBA: Step = Step {
     program: "micromamba",
     package: "micromamba, the installer for conda-forge",
@@ -81,7 +83,7 @@ pub(crate) const MICROMAMBA: Step = Step {
     ],
 };
 
-/// The same, without leaving the downloads.
+/// Like `MICROMAMBA`, but removes the downloads afterwards.
 pub(crate) const FROM_CONDA_FORGE: &[Step] =
     &[MICROMAMBA, Step { program: "rm", package: "coreutils", arguments: &["-rf", "downloads"] }];
 

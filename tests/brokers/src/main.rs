@@ -40,7 +40,8 @@ fn all_names() -> Vec<String> {
     SERVERS.iter().map(|server| server.name.to_owned()).chain(servers_in_broker_folders()).collect()
 }
 
-/// `None` if the server is in a broker's folder.
+/// Looks up a server by name. `None` if it is defined in a broker's crate instead of `SERVERS`.
+/// Fails for an unknown name.
 fn find(name: &str) -> Result<Option<&'static ServerKind>, Box<dyn Error>> {
     if !all_names().iter().any(|known| known == name) {
         return Err(usage().into());
@@ -75,7 +76,8 @@ async fn start(name: &str) -> Outcome {
     serve(&server.address).await
 }
 
-/// Prints the endpoint as the only line of standard output, and waits for the end.
+/// Prints the endpoint as the only line of standard output. Then waits for a signal, or for
+/// standard input to close.
 async fn serve(endpoint: &str) -> Outcome {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
@@ -89,7 +91,8 @@ async fn serve(endpoint: &str) -> Outcome {
     Ok(())
 }
 
-/// Uses a separate thread, because a read on the runtime would keep the process alive.
+/// Waits until standard input closes. Reads on a separate thread, because a pending read on the
+/// runtime would keep the process from exiting.
 async fn end_of_input() {
     let (ended, wait) = tokio::sync::oneshot::channel();
     std::thread::spawn(move || {

@@ -8,8 +8,8 @@ use std::path::Path;
 
 use crate::Error;
 
-// Below the ports for outgoing connections. A client that keeps trying a closed port in that range
-// may end up connected to itself.
+// These ports are below the range that the system uses for outgoing connections. A client that
+// keeps trying a closed port in the system's range may end up connected to itself.
 const FIRST: u16 = 17_000;
 const COUNT: u16 = 15_000;
 
@@ -26,7 +26,7 @@ impl Port {
         Self::find(&[0])
     }
 
-    /// Reserves a port, and also the port that is lower by `below`.
+    /// Reserves two ports: the returned one, and that number minus `below`.
     pub(crate) fn reserve_with(below: u16) -> Result<Self, Error> {
         Self::find(&[0, below])
     }

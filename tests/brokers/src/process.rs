@@ -10,9 +10,10 @@ use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::Error;
 
-/// Replaces the shell by the server and starts a watchdog. The watchdog kills the server when its
-/// standard input ends, which happens however our process ends. A parent-death signal would come
-/// too early: when the thread that started the server ends.
+/// A shell script that starts a watchdog, and then replaces itself with the server. The watchdog
+/// kills the server when the script's standard input closes, which happens however our process
+/// ends. Linux's parent-death signal wouldn't do, because it already comes when the thread that
+/// started the server ends.
 const WITH_WATCHDOG: &str = r#"exec 3<&0; (read -r _ <&3; kill -9 $$) & exec "$@" </dev/null 3<&-"#;
 
 const LOG_TAIL: usize = 2_000;
@@ -65,7 +66,8 @@ impl Process {
         Pid::from_child(&self.child)
     }
 
-    /// Waits until the server has ended. `Child::wait` would trigger the watchdog.
+    /// Waits until the server has ended. Keeps its input open meanwhile: `Child::wait` would close
+    /// it, and the watchdog would then kill the server.
     pub(crate) fn wait(&mut self) {
         let _watchdog = self.child.stdin.take();
         let _ = self.child.wait();

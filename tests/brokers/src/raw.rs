@@ -127,7 +127,8 @@ pub async fn sns(
     Ok(XmlAnswer { status, body: String::from_utf8_lossy(&body).into_owned() })
 }
 
-/// The status of a path. Shows whether a server answers that has no better request for this.
+/// Returns the HTTP status of a GET request. This checks that a server is up if it has no better
+/// request for that.
 pub(crate) async fn status(endpoint: &str, path: &str) -> Result<u16, Error> {
     let request = Request::get(format!("{endpoint}{path}")).body(Full::default());
     let (status, _) = call(endpoint, request.map_err(failed(endpoint))?).await?;

@@ -1,4 +1,5 @@
-//! A proxy that forwards bytes, for protocols that it doesn't speak.
+//! A test proxy that forwards plain bytes, so it works for any protocol. It can cut connections and
+//! lose answers.
 
 use std::io;
 use std::net::SocketAddr;
@@ -15,7 +16,8 @@ use crate::Error;
 use crate::proxy::{Connection, Network, Serve};
 
 const BUFFER_SIZE: usize = 64 << 10;
-/// Lets the server get the rest of a request whose answer is lost.
+/// How long to wait before closing a connection whose answer is lost, so that the server gets the
+/// rest of the request.
 const CLOSE_DELAY: Duration = Duration::from_millis(100);
 
 /// A running proxy. Dropping it closes all connections.
@@ -27,7 +29,8 @@ pub struct TcpProxy {
     replacements: Replacements,
 }
 
-/// Each loses one answer.
+/// Byte patterns to look for in requests. Each entry loses the answer to one request that contains
+/// it, and is then removed.
 type Markers = Arc<Mutex<Vec<&'static [u8]>>>;
 type Replacements = Arc<Mutex<Vec<(Vec<u8>, Vec<u8>)>>>;
 
@@ -74,8 +77,9 @@ impl TcpProxy {
         self.address.port()
     }
 
-    /// Replaces bytes in all answers by as many others, unless they arrive in two parts. That keeps
-    /// a client at the proxy if the server tells it its own address.
+    /// Replaces `old` with `new`, which must have the same length, in all answers. A match that is
+    /// split across two reads is missed. Use this to keep a client at the proxy if the server tells
+    /// it its real address.
     pub fn replace_in_answers(&self, old: Vec<u8>, new: Vec<u8>) {
         self.replacements.lock().push((old, new));
     }

@@ -1,4 +1,4 @@
-//! Finds the servers that brokers keep in their own folders.
+//! Finds the test servers that are defined in a broker's crate instead of this one.
 //!
 //! Each is a folder `host/brokers/BROKER/tests/servers/NAME`, with these files:
 //!
@@ -26,7 +26,8 @@ pub async fn install_from_broker_folder(name: &str) -> Result<PathBuf, Error> {
     install_once(&find_recipe(name)?).await
 }
 
-/// Leaks the few small texts, because all other recipes are constants.
+/// Builds the installation recipe from the files in the server's folder. A `Recipe` needs `'static`
+/// texts, because all other recipes are constants, so this leaks a few small strings.
 pub(super) fn find_recipe(name: &str) -> Result<Recipe, Error> {
     let server: &'static str = name.to_owned().leak();
     let folder = server_folders().find(|folder| folder.ends_with(name));

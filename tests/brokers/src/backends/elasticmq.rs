@@ -1,3 +1,5 @@
+//! Installs and starts ElasticMQ, an emulator of SQS, for tests.
+
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 

@@ -1,3 +1,5 @@
+//! Installs and starts fauxqs, an emulator of SQS and SNS, for tests.
+
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -20,7 +22,8 @@ const RECIPE: Recipe = Recipe {
     steps: &[Step {
         program: "npm",
         package: "npm (it comes with Node.js)",
-        // Node.js itself is a package with a binary, so no install script has to run.
+        // The dependencies include Node.js itself, as a prebuilt binary, so no install script has
+        // to run.
         arguments: &["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"],
     }],
 };
@@ -83,8 +86,8 @@ impl Fauxqs {
     }
 }
 
-/// The Node.js that was installed with fauxqs. If there is none for this machine, the one on the
-/// search path.
+/// Returns the Node.js that was installed with fauxqs. If npm had no build for this machine,
+/// returns the `node` on the search path.
 fn node(installed: &Path) -> Result<PathBuf, Error> {
     let bundled = installed.join("node_modules/.bin/node");
     if bundled.exists() {

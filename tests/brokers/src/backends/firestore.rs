@@ -1,3 +1,5 @@
+//! Starts Google's emulator of Firestore for tests.
+
 use std::ffi::OsString;
 
 use super::pubsub::sdk::sdks;

@@ -1,3 +1,5 @@
+//! Starts a local stand-in for Google Cloud, to test handlers that use Google's client libraries.
+
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -64,8 +66,8 @@ impl Google {
 
     /// Installs the server if necessary, starts it, and returns when it answers.
     ///
-    /// `emulators` has the names and endpoints of more services. The one for `pubsub` gets the
-    /// topic `results`.
+    /// `emulators` lists further services to forward to, as pairs of a name and the endpoint of a
+    /// running emulator. If it includes `pubsub`, the topic `results` is created there.
     ///
     /// # Errors
     /// Python or a C compiler is missing, or the server doesn't start.
@@ -87,8 +89,9 @@ impl Google {
         Ok(Self { server, installed, folder: own_folder })
     }
 
-    /// The variables with which a host, Python and Node use this server instead of Google. They
-    /// then trust no other server, so build handlers without them.
+    /// The environment variables that make a host, Python or Node use this server instead of
+    /// Google. A program with these variables trusts no other server's certificate, so don't set
+    /// them while building a handler.
     #[must_use]
     pub fn variables(&self) -> [(&'static str, String); 9] {
         let authority = self.folder.join("ca.pem").display().to_string();
@@ -132,7 +135,8 @@ impl Google {
         Ok(requests.as_array().cloned().unwrap_or_default())
     }
 
-    /// The control paths have the same form as Pub/Sub's REST API.
+    /// Sends a request to the server's control API. That API has the same form as Pub/Sub's REST
+    /// API, so `raw::pubsub` can call it.
     async fn control(&self, method: &str, path: &str, input: Value) -> Result<Value, Error> {
         Ok(raw::pubsub(&self.server.endpoint(), method, path, &input).await?.body)
     }

@@ -1,3 +1,6 @@
+//! Installs and starts Kafka clusters for tests. Each node is a Java process, `Node.java`, which
+//! also runs Kafka's Java clients on a test's behalf.
+
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;
@@ -76,7 +79,7 @@ pub struct KafkaRecord {
 }
 
 impl KafkaRecord {
-    /// A record without headers. An empty key stands for none.
+    /// A record without headers. If `key` is empty, the record has no key.
     #[must_use]
     pub fn new(key: &str, value: &str) -> Self {
         let key = (!key.is_empty()).then(|| key.to_owned());
@@ -117,7 +120,7 @@ fn address(port: &Port) -> String {
 }
 
 impl Kafka {
-    /// The key of `[kafka]` that matches the cluster's sessions.
+    /// The line for a host's `[kafka]` section that matches this cluster's session timeout.
     pub const SESSION_TIMEOUT: &str = "session_timeout = \"12s\"";
 
     /// Installs the server if necessary, starts one node, and returns when it answers.
@@ -159,7 +162,8 @@ impl Kafka {
         self.nodes.iter().map(|node| address(&node.plain)).collect()
     }
 
-    /// The address for signing in. The user `alice` has the password `secret`, for PLAIN.
+    /// The address for signing in with SASL. With the mechanism PLAIN, the user `alice` has the
+    /// password `secret`.
     #[must_use]
     pub fn sasl_address(&self) -> String {
         self.first(|node| &node.sasl)
@@ -171,7 +175,7 @@ impl Kafka {
         self.first(|node| &node.tls)
     }
 
-    /// The address behind [`Self::call`], for programs in other languages.
+    /// The address to which [`Self::call`] sends its requests, for programs in other languages.
     #[must_use]
     pub fn control_address(&self) -> String {
         self.first(|node| &node.control)
@@ -193,13 +197,15 @@ impl Kafka {
         self.folder.path()
     }
 
-    /// Starts a proxy for each node. Their clients learn only the addresses of these proxies.
+    /// Starts a proxy for each node. The proxies rewrite the nodes' addresses in Kafka's answers,
+    /// so a client keeps using the proxies.
     pub async fn proxies(&self) -> Result<Vec<TcpProxy>, Error> {
         let mut proxies = Vec::new();
         for address in self.addresses() {
             proxies.push(TcpProxy::start(&address).await?);
         }
 
+        // Kafka encodes an address as its host, followed by the port as four bytes.
         let on_wire = |port: u16| [b"127.0.0.1\0\0".as_slice(), &port.to_be_bytes()].concat();
         for (node, its_proxy) in self.nodes.iter().zip(&proxies) {
             for proxy in &proxies {
@@ -216,7 +222,7 @@ impl Kafka {
         }
     }
 
-    /// Deletes a killed node's files of a topic's first partition.
+    /// Deletes a killed node's files for the first partition of a topic.
     pub fn erase_records(&self, node: usize, topic: &str) -> Result<(), Error> {
         let folder = self.folder.path().join(format!("{node}/data/{topic}-0"));
         fs::remove_dir_all(&folder).map_err(Error::path("removing", &folder))
@@ -246,7 +252,7 @@ impl Kafka {
         Ok(())
     }
 
-    /// Writes a node's settings.
+    /// Writes a node's settings, and returns the command that starts it.
     fn prepare(&self, id: usize, node: &Node) -> Result<ServerCommand, Error> {
         let [plain, sasl, tls, controller] =
             [&node.plain, &node.sasl, &node.tls, &node.controller].map(address);
@@ -284,7 +290,7 @@ impl Kafka {
         arguments
     }
 
-    /// Sends one of the requests in `Node.java` to a running node.
+    /// Sends a request to a running node, and returns the result. `Node.java` defines the requests.
     pub async fn call<T: DeserializeOwned>(&self, request: Value) -> Result<T, Error> {
         let running = self.nodes.iter().find(|node| node.process.is_some());
         let endpoint = running.map(|node| address(&node.control)).unwrap_or_default();
@@ -328,7 +334,7 @@ impl Kafka {
         self.call(json!({ "do": "read", "topic": topic })).await
     }
 
-    /// The number of offsets after a group's commits.
+    /// The number of offsets in a topic that come after a group's committed offsets.
     pub async fn lag(&self, topic: &str, group: &str) -> Result<u64, Error> {
         self.call(json!({ "do": "lag", "topic": topic, "group": group })).await
     }
@@ -367,7 +373,7 @@ impl Kafka {
     }
 }
 
-/// Java wants the key and its certificate in one file.
+/// Writes the server's key and certificate into one file, as Java needs.
 fn write_keystore(folder: &Path) -> Result<(), Error> {
     let write = || {
         let parts = [fs::read(folder.join("server.key"))?, fs::read(folder.join("server.pem"))?];

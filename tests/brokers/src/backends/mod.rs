@@ -1,5 +1,5 @@
-//! The servers. Each has a module here that installs and starts it, or a folder in its broker's
-//! crate.
+//! The test servers. Most have a module here that installs and starts them. The others are defined
+//! in a folder of their broker's crate (see `broker_folders`).
 
 mod broker_folders;
 mod elasticmq;

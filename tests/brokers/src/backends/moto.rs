@@ -1,3 +1,5 @@
+//! Installs and starts moto, an emulator of many AWS services, for tests.
+
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -22,7 +24,7 @@ const RECIPE: Recipe = Recipe {
         Step {
             program: "sh",
             package: "a shell",
-            // Compiling all modules in advance takes longer than the tests.
+            // `--no-compile`, because compiling all modules in advance takes longer than the tests.
             arguments: &[
                 "-c",
                 "venv/bin/pip install -q --no-compile --no-deps -r requirements.txt",
@@ -77,7 +79,8 @@ impl Moto {
             Ok(ServerCommand {
                 server: NAME,
                 program: python.clone(),
-                // `-E` ignores PYTHONDONTWRITEBYTECODE, with which each start would compile moto.
+                // `-E` makes Python ignore PYTHONDONTWRITEBYTECODE. If that variable applied, each
+                // start would compile moto again.
                 arguments: vec![
                     "-E".into(),
                     installed.join("start.py").into(),
@@ -127,8 +130,8 @@ impl Moto {
         ]
     }
 
-    /// Runs Python code that has imported `boto3`, as an administrator. Returns what it prints.
-    /// Blocks.
+    /// Runs Python code with `boto3` imported and an administrator's credentials. Blocks until it
+    /// ends, and returns what it printed.
     ///
     /// # Errors
     /// The code fails. The error has its traceback.

@@ -1,3 +1,6 @@
+//! Runs the official Python client of pgmq, a message queue in PostgreSQL, so that tests can use
+//! queues as other programs do.
+
 use tokio::process::Command;
 
 use crate::Error;

@@ -1,4 +1,5 @@
-//! The real runtimes that handlers are compared with.
+//! Installs the real Node.js and Python, so that tests can compare their behaviour with that of
+//! handlers.
 
 use std::path::PathBuf;
 

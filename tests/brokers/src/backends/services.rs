@@ -1,5 +1,5 @@
-//! Servers that a script `run.sh` starts: those that handlers reach through sockets, and those in
-//! brokers' folders.
+//! Test servers that are started by a script `run.sh`. These are the services that handlers reach
+//! through sockets, such as MySQL, and the servers that are defined in a broker's crate.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -138,14 +138,14 @@ impl Service {
         self.server.kill();
     }
 
-    /// The id of its process. `None` after [`Self::kill`].
+    /// The id of the server's process. `None` after [`Self::kill`].
     #[must_use]
     pub fn process_id(&self) -> Option<u32> {
         self.server.process_id()
     }
 
-    /// The folder of its installation. conda-forge's packages are in `server`, and Python's in
-    /// `packages`.
+    /// The folder where the server is installed. conda-forge's packages are in its subfolder
+    /// `server`, and Python's in `packages`.
     #[must_use]
     pub fn installation(&self) -> &Path {
         &self.installed
@@ -177,7 +177,7 @@ impl Service {
 /// A running Redis server for handlers, in memory and without a password.
 #[derive(Debug)]
 pub struct Redis {
-    /// Its port has no TLS.
+    /// The server. `service.port()` is its port without TLS.
     pub service: Service,
     tls_port: Port,
 }

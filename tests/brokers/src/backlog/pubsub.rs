@@ -1,10 +1,13 @@
-//! Counts the messages of a subscription.
+//! Lists the unacknowledged messages of a Pub/Sub subscription, for tests.
 //!
 //! Pub/Sub has no call for this. But a snapshot of a subscription contains all its unacknowledged
-//! messages, including leased and delayed ones. A second subscription of the same topic delivers
-//! exactly these after a seek to the snapshot. So each queue has a second subscription from the
-//! beginning. The count never acknowledges anything, and doesn't affect the first subscription. A
-//! host can't count this way: it would have to create resources, and needs at least five calls.
+//! messages, including leased and delayed ones. A second subscription of the same topic, the
+//! *probe*, delivers exactly these after a seek to the snapshot. So each queue needs a probe from
+//! the beginning. Reading the probe acknowledges nothing, and doesn't affect the first
+//! subscription.
+//!
+//! This is only for tests. A host would have to create resources, and make at least five calls for
+//! each count.
 
 use std::collections::BTreeMap;
 
@@ -24,12 +27,12 @@ pub struct Backlog {
 }
 
 impl Backlog {
-    /// Sends no request.
+    /// Names a queue, without sending a request.
     pub fn new(endpoint: &str, project: &str, queue: &str) -> Self {
         Self { endpoint: endpoint.to_owned(), project: project.to_owned(), queue: queue.to_owned() }
     }
 
-    /// Creates the second subscription. The queue must still be empty.
+    /// Creates the probe, the second subscription. The queue must still be empty.
     ///
     /// # Errors
     /// The server doesn't answer, or lacks the topic.
@@ -40,7 +43,7 @@ impl Backlog {
         Ok(())
     }
 
-    /// The messages, as the REST API has them.
+    /// Returns the unacknowledged messages, in the format of the REST API.
     ///
     /// # Errors
     /// The server doesn't answer, or lacks one of the subscriptions.

@@ -1,13 +1,15 @@
-//! Counts the messages that a consumer group hasn't acknowledged yet.
+//! Counts the messages that a RocketMQ consumer group hasn't acknowledged yet, for tests.
 //!
 //! On a FIFO topic the group's offset is enough: a queue's offset advances only when its first
 //! message is acknowledged.
 //!
-//! On a normal topic no number is enough. The broker logs a checkpoint for each pop and each change
-//! of a lease, and an entry for each acknowledgement. When a checkpoint expires without an
-//! acknowledgement, the broker puts the message on the group's retry topic. The count reads the
-//! same log: a message is done when every checkpoint of its last copy is acknowledged. Reading the
-//! log removes nothing.
+//! On a normal topic, the offsets don't tell. A consumer *pops* messages, which means that it
+//! receives them with a lease. The broker logs a *checkpoint* for each pop and each change of a
+//! lease, and an entry for each acknowledgement. When a checkpoint expires without an
+//! acknowledgement, the broker puts a *copy* of the message on the group's retry topic.
+//!
+//! This module reads that log, which removes nothing. A message is done when every checkpoint of
+//! its latest copy is acknowledged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +21,8 @@ use tokio::sync::Mutex;
 
 use crate::remoting::{Offsets, StoredMessage, offsets, pull};
 
-/// The broker's topics for checkpoints before and after their lease ends.
+/// The broker's internal topics for checkpoints. `WAITING` has them until their lease ends, and
+/// `DUE` afterwards.
 const WAITING: &str = "rmq_sys_wheel_timer";
 const DUE: &str = "rmq_sys_REVIVE_LOG_test";
 
@@ -67,10 +70,10 @@ type Pop = (u64, u64);
 
 #[derive(Debug, Default)]
 struct LogState {
-    /// The next offset to read: topic, queue, offset.
+    /// For each queue of the log: its topic, its number, and the next offset to read.
     read: Vec<(&'static str, u32, u64)>,
     checkpoints: BTreeMap<Position, BTreeSet<Pop>>,
-    /// Acknowledgements that don't count yet, see [`Log::refresh`].
+    /// Acknowledgements that were read, but don't count until the next read. See [`Log::refresh`].
     pending: Vec<(Position, Pop)>,
     acknowledged: BTreeMap<Position, BTreeSet<Pop>>,
     /// When the last read of the log began.
@@ -85,7 +88,8 @@ pub struct Log {
 }
 
 impl Log {
-    /// `queues` is the broker's setting `reviveQueueNum`.
+    /// Creates a reader that starts at the beginning of the log. `queues` is the broker's setting
+    /// `reviveQueueNum`.
     pub fn new(broker: &str, queues: u32) -> Self {
         let due = (0..queues).map(|queue| (DUE, queue, 0));
         let read = std::iter::once((WAITING, 0, 0)).chain(due).collect();
@@ -93,7 +97,8 @@ impl Log {
         Self { broker: broker.to_owned(), state }
     }
 
-    /// The messages that aren't done, after a read of the log that began after this call.
+    /// Returns the messages in `copies` that aren't done. Reads the log first, unless another
+    /// caller has begun a read while this one waited for the lock.
     async fn unacknowledged(&self, copies: &Copies) -> Result<Vec<StoredMessage>> {
         let now = Instant::now();
         let mut state = self.state.lock().await;
@@ -105,8 +110,12 @@ impl Log {
         Ok(left.map(|(message, _)| message.clone()).collect())
     }
 
+    /// Reads the new entries of the log.
+    ///
     /// A change of a lease writes a new checkpoint and then acknowledges the old one, possibly in
-    /// two queues. So an acknowledgement counts only after another read of all queues.
+    /// another queue. Seeing only the acknowledgement would make the message look done. So an
+    /// acknowledgement counts only after another read of all queues, which finds the new
+    /// checkpoint.
     async fn refresh(&self, state: &mut LogState) -> Result<()> {
         self.read_new(state).await?;
         let pending = std::mem::take(&mut state.pending);
@@ -192,7 +201,7 @@ struct Copies {
     last: BTreeMap<String, (StoredMessage, Position)>,
 }
 
-/// Counts the messages of one queue.
+/// Counts the messages of one topic that one group hasn't acknowledged.
 pub struct Backlog {
     log: Arc<Log>,
     queue: String,
@@ -203,7 +212,8 @@ pub struct Backlog {
 }
 
 impl Backlog {
-    /// `queue` is the topic's name, and `queues` its number of queues.
+    /// Creates a counter for the topic named `queue`. `queues` is the number of queues that the
+    /// topic is split into.
     pub fn new(log: &Arc<Log>, queue: &str, group: &str, queues: u32, fifo: bool) -> Self {
         let copies = Mutex::default();
         Self {
@@ -232,7 +242,7 @@ impl Backlog {
         Ok(offsets.stored.saturating_sub(offsets.consumed))
     }
 
-    /// The messages, if the group doesn't receive in order.
+    /// Returns the unacknowledged messages. Works only for a group that doesn't receive in order.
     ///
     /// # Errors
     /// The broker doesn't answer.

@@ -1,4 +1,5 @@
-//! The request and response bodies of a call. A rule can change the messages of a response.
+//! The request and response bodies of a call that passes through the gRPC test proxy. A test's rule
+//! can change the messages of a response.
 
 use std::error::Error;
 use std::pin::Pin;
@@ -24,16 +25,16 @@ const MAX_MESSAGE_SIZE: usize = 64 * 1024 * 1024;
 /// How long a half-closed stream may take to end.
 pub(super) const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// An error that ends a body early.
+/// A frame, or an error that ends the body early.
 type FrameResult = Result<Frame<Bytes>, Box<dyn Error + Send + Sync>>;
 
 type PollFrame<E> = Poll<Option<Result<Frame<Bytes>, E>>>;
 
-/// Resolves when the response has ended or won't come, because the sender is dropped with the
-/// response. Without it, the server would keep waiting for the rest of the request.
+/// Resolves when the response has ended or won't come, which drops its `ResponseGuard`. The request
+/// body then ends too. Otherwise the server would keep waiting for the rest of the request.
 pub(super) type ResponseEnded = oneshot::Receiver<std::convert::Infallible>;
 
-/// Kept as long as a response is expected.
+/// The other end of `ResponseEnded`. It is kept for as long as a response is expected.
 pub(super) type ResponseGuard = oneshot::Sender<std::convert::Infallible>;
 
 /// The start of a request, and the rest of its body.
@@ -83,7 +84,8 @@ impl RequestBody {
         Self { read, rest, is_stream, response_ended }
     }
 
-    /// Half-closes a stream instead of resetting it. [`drain_stream`] explains why.
+    /// Ends the request body early. A unary call fails with `error`. A stream is half-closed
+    /// instead of reset; [`drain_stream`] explains why.
     fn cancel(&mut self, error: Box<dyn Error + Send + Sync>) -> Option<FrameResult> {
         (self.read, self.rest) = (None, None);
         (!self.is_stream).then_some(Err(error))
@@ -161,16 +163,16 @@ impl Drop for ResponseBody {
     fn drop(&mut self) {
         self.guard = None;
         let inner = self.inner.take().filter(|inner| self.is_stream && !inner.is_end_stream());
-        // Without a runtime, the process is about to end.
+        // If there is no runtime, the process is about to end, so the stream needs no draining.
         if let (Some(inner), Ok(runtime)) = (inner, Handle::try_current()) {
             runtime.spawn(drain_stream(inner));
         }
     }
 }
 
-/// Reads the rest of a half-closed stream, so that it isn't reset. The Pub/Sub emulator may keep
-/// sending messages to a stream that was reset, and tests would have to wait for their leases. It
-/// ends a half-closed stream immediately.
+/// Reads the rest of a half-closed stream, because dropping it unread would reset it. The Pub/Sub
+/// emulator may keep sending messages to a stream that was reset, and tests would have to wait for
+/// their leases to expire. In contrast, the emulator ends a half-closed stream immediately.
 pub(super) async fn drain_stream(mut body: Incoming) {
     let reading = async { while let Some(Ok(_)) = body.frame().await {} };
     // If the server doesn't end the stream in time, it is reset after all.

@@ -1,4 +1,5 @@
-//! Forwards calls and applies the rules.
+//! The core of the gRPC test proxy: forwards calls to the server, and applies the test's rules for
+//! faults.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -23,21 +24,21 @@ use crate::proxy::{Action, Connection, Serve, Traffic};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A method is a stream if its name starts with this. HTTP doesn't show the difference, and a unary
-/// request must be read completely before the rules are checked.
+/// The prefix of the names of streaming methods. HTTP doesn't show whether a call is a stream, but
+/// the proxy must know: it reads a unary request completely before it checks the rules.
 const STREAMING: &str = "Streaming";
 
 type ProxyResponse = Response<ResponseBody>;
 type Server = SendRequest<RequestBody>;
 
-/// Resets the call without an answer.
+/// The error that resets a call without an answer.
 #[derive(Debug, thiserror::Error)]
 #[error("call reset on purpose, or because there is no answer from the server")]
 pub(super) struct Closed;
 
 /// The state of a proxy, shared by its connections.
 pub(super) struct Forwarder {
-    /// `HOST:PORT`.
+    /// The server's address, `HOST:PORT`.
     upstream: String,
     traffic: Arc<Traffic<Grpc>>,
 }
@@ -48,7 +49,8 @@ impl Serve for Forwarder {
         let Ok(is_grpc) = connection.is_http2().await else { return };
         let connecting = timeout(CONNECT_TIMEOUT, TcpStream::connect(&self.upstream)).await;
         let Ok(Ok(mut stream)) = connecting else { return };
-        // Otherwise a small frame would wait until the previous one is acknowledged.
+        // Turns off Nagle's algorithm, which would hold back a small frame until the previous one
+        // is acknowledged.
         let _ = stream.set_nodelay(true);
         if !is_grpc {
             // An error means that one side closed its connection.
@@ -60,7 +62,8 @@ impl Serve for Forwarder {
         let service = service_fn(|call| self.clone().handle(server.clone(), call));
         let to_client = hyper::server::conn::http2::Builder::new(TokioExecutor::new())
             .serve_connection(TokioIo::new(connection), service);
-        // An error means that one side closed its connection. Both end here.
+        // Either side ends when its connection closes, possibly with an error. The other is then
+        // dropped too.
         tokio::select! {
             _ = to_client => {}
             _ = to_server => {}
@@ -74,7 +77,8 @@ impl Forwarder {
         Self { upstream: upstream.to_owned(), traffic }
     }
 
-    /// Dropped at any point if the client cancels the call or its connection ends.
+    /// Handles one call. This future is dropped at any point if the client cancels the call or its
+    /// connection ends.
     async fn handle(
         self: Arc<Self>,
         server: Server,
@@ -138,8 +142,9 @@ impl Forwarder {
     }
 }
 
-/// Returns the headers of the response. If a stream is cancelled before they arrive, half-closes it
-/// and reads the rest.
+/// Sends a request, and returns the response as soon as its headers have arrived. If the client
+/// cancels a stream before that, a task half-closes the stream and reads the rest, so that it isn't
+/// reset.
 async fn send(
     mut server: Server,
     request: Request<RequestBody>,
@@ -166,8 +171,8 @@ async fn send(
     head.await.map_err(|_| Closed)?.map_err(|_| Closed)
 }
 
-/// Removes the host, which differs for the server. Also removes the accepted encodings, because
-/// rules can't read compressed answers.
+/// Returns the headers to send to the server. Removes `Host`, which names the proxy. Also removes
+/// the accepted encodings, because rules can't read compressed answers.
 fn forwarded_headers(headers: &HeaderMap) -> HeaderMap {
     let mut headers = headers.clone();
     headers.remove(HOST);

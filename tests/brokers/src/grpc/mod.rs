@@ -20,11 +20,12 @@
 //!
 //! The proxy checks the rules when the request has arrived completely. If the method's name starts
 //! with `Streaming`, it checks them after the first message. Answers are forwarded as they arrive,
-//! unless a rule needs them completely.
+//! unless a rule needs the complete answer.
 //!
 //! Each client connection has its own connection to the server, and both end together. If the
-//! server is down, clients therefore see closed connections. HTTP/1.1 connections, which the host
-//! uses for provisioning, are forwarded without counts and rules.
+//! server is down, clients therefore see closed connections. The host uses HTTP/1.1 to create
+//! topics and subscriptions. The proxy forwards such connections without counting them or applying
+//! rules.
 
 mod body;
 pub mod code;

@@ -1,3 +1,5 @@
+//! The faults that a test can simulate only with the gRPC proxy.
+
 use std::sync::Arc;
 
 use crate::proxy::{Applied, Protocol, RuleBuilder};
@@ -5,8 +7,9 @@ use crate::proxy::{Applied, Protocol, RuleBuilder};
 /// Changes a message of the response. Also gets the first message of the request.
 pub(super) type Edit = dyn Fn(&[u8], Vec<u8>) -> Vec<u8> + Send + Sync;
 
-/// gRPC. If a request or its answer is lost, the call is reset (`RST_STREAM`, `INTERNAL_ERROR`).
-/// The answer of a stream is lost after its headers.
+/// The gRPC protocol for the proxy. If a rule loses a request or its answer, the call is reset
+/// (`RST_STREAM`, `INTERNAL_ERROR`). For a stream, losing the answer means resetting it as soon as
+/// the server has sent its headers.
 #[derive(Debug)]
 pub struct Grpc;
 

@@ -1,4 +1,5 @@
-//! Faults below HTTP: connections that hang, are slow or are reset.
+//! Wraps a client's TCP connection to a test proxy, so that a test can freeze it, slow it down or
+//! reset it.
 
 use std::io;
 use std::pin::Pin;
@@ -11,7 +12,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::{Sleep, sleep};
 
-/// A slow connection transfers at most the bytes of one slice at a time.
+/// A throttled connection transfers a second's worth of bytes in this many slices, with a pause
+/// after each.
 const SLICES_PER_SECOND: u64 = 20;
 
 /// The maximum that a slow connection reads at a time, in bytes.
@@ -20,7 +22,7 @@ const SCRATCH: usize = 4_096;
 /// The first bytes of an HTTP/2 connection. No HTTP/1.1 method starts with them.
 const HTTP2: &[u8] = b"PRI";
 
-/// The interval for checking whether the rest of these bytes has arrived.
+/// How often to peek again if only a part of the `HTTP2` prefix has arrived.
 const PEEK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The faults of all connections of a proxy.
@@ -102,7 +104,8 @@ impl Connection {
 impl Drop for Connection {
     fn drop(&mut self) {
         if self.faults.resets_on_drop.load(Ordering::SeqCst) {
-            // If this fails, the connection is closed, which also interrupts the client.
+            // If this fails, the connection is closed instead of reset, which also interrupts the
+            // client.
             let _ = self.stream.set_zero_linger();
         }
     }

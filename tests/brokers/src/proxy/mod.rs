@@ -1,7 +1,8 @@
 //! A proxy between a client and a broker that counts requests and simulates faults.
 //!
-//! Rules are checked in the order in which they were added, and the first that applies is used.
-//! The proxy runs in the caller's runtime.
+//! A test adds *rules*, each of which says what happens to certain requests. Rules are checked in
+//! the order in which they were added, and the first that applies is used. The proxy runs in the
+//! caller's runtime.
 //!
 //! Each [`Protocol`] has a module with an example: [`sqs`](crate::sqs), [`grpc`](crate::grpc) and
 //! [`remoting`](crate::remoting). That module splits a connection into requests, and adds the faults
@@ -31,13 +32,15 @@ pub(crate) use traffic::{InFlight, Traffic};
 /// A running proxy. Dropping it closes all connections.
 pub struct Proxy<P: Protocol> {
     pub(crate) network: Network,
-    /// Where clients connect first.
+    /// The address that clients are given. A proxy for RocketMQ has further ports, which clients
+    /// learn there.
     pub(crate) address: SocketAddr,
     pub(crate) traffic: Arc<Traffic<P>>,
 }
 
 impl<P: Protocol> Proxy<P> {
-    /// Starts a rule for an operation. The action completes it, as in `on("X").nth(2).drop_after()`.
+    /// Starts a rule for an operation. Complete the rule with an action, as in
+    /// `on("X").nth(2).drop_after()`.
     pub fn on(&self, operation: impl Into<P::Operation>) -> RuleBuilder<'_, P> {
         self.traffic.rules.on(operation.into())
     }

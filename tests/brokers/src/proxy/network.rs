@@ -1,3 +1,6 @@
+//! The listening ports and client connections of a test proxy. A test uses them to simulate network
+//! failures.
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +14,7 @@ use super::connection::{Connection, ConnectionFaults};
 use crate::Error;
 use crate::port::Port;
 
-/// Further connections are closed immediately.
+/// The maximum number of connections on one port. Further ones are closed immediately.
 const MAX_CONNECTIONS: usize = 512;
 const LISTEN_TRIES: u32 = 250;
 const ACCEPT_RETRY: Duration = Duration::from_millis(20);
@@ -31,7 +34,7 @@ enum Change {
     Close,
 }
 
-/// The sender is notified when the change is complete.
+/// A change, and a channel on which the acceptor reports that it is complete.
 type Command = (Change, oneshot::Sender<()>);
 
 /// The ports and connections of a proxy. Dropping it closes them all.
@@ -42,8 +45,8 @@ pub struct Network {
 }
 
 impl Network {
-    /// Listens on a free port of loopback, and returns its address. `forwarder` gets the address
-    /// too.
+    /// Listens on a free port of loopback, and returns its address. `forwarder` gets that address,
+    /// and builds the object that serves the connections.
     pub(crate) async fn listen<S: Serve>(
         &mut self,
         forwarder: impl FnOnce(SocketAddr) -> S,
@@ -99,7 +102,8 @@ impl Network {
     async fn apply(&self, change: Change) {
         for listener in &self.listeners {
             let (done, wait) = oneshot::channel();
-            // The acceptor runs as long as its listener exists, so both succeed.
+            // The acceptor's task runs as long as its `Listener` exists, so neither the send nor
+            // the wait can fail.
             if listener.commands.send((change, done)).await.is_ok() {
                 let _ = wait.await;
             }
@@ -161,7 +165,8 @@ impl<S: Serve> Acceptor<S> {
         self.faults.set_resets_on_drop(false);
     }
 
-    /// If the port can't be opened, clients are still refused.
+    /// Returns a listener on the same port. `None` if the port can't be opened, in which case
+    /// clients are still refused.
     async fn reopen(&mut self) -> Option<TcpListener> {
         match self.listener.take() {
             None => bind(self.address).await.ok(),
@@ -173,15 +178,17 @@ impl<S: Serve> Acceptor<S> {
         if self.connections.len() >= MAX_CONNECTIONS {
             return;
         }
-        // Otherwise a small frame would wait until the previous one is acknowledged.
+        // Turns off Nagle's algorithm, which would hold back a small frame until the previous one
+        // is acknowledged.
         let _ = stream.set_nodelay(true);
         let connection = Connection::new(stream, self.faults.clone());
         self.connections.spawn(self.forwarder.clone().serve(connection));
     }
 }
 
-/// The port is reserved, but the first attempts may fail: a process that another thread is starting
-/// can still have a copy of the listener that tested the port.
+/// Binds the port, with retries. Although it is reserved, the first attempts may fail. The
+/// reservation tested the port with a listener, and a process that another thread is just starting
+/// can still have a copy of that listener.
 async fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
     for _ in 1..LISTEN_TRIES {
         if let Ok(listener) = TcpListener::bind(address).await {

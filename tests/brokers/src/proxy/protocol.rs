@@ -1,10 +1,10 @@
-//! What differs between the protocols.
+//! The trait that adapts the test proxy to a protocol, such as gRPC or the HTTP API of SQS.
 
 /// The types of a protocol that the proxy speaks.
 pub trait Protocol: 'static {
     /// The name or number by which requests are counted and matched.
     type Operation: Clone + Ord;
-    /// What a test can see of a request.
+    /// The part of a request that a test can inspect.
     type Request: ?Sized + ToOwned<Owned: Clone>;
     /// The faults that only this protocol has.
     type Fault: Clone;

@@ -1,4 +1,4 @@
-//! Rules say which requests get which fault.
+//! The rules of a test proxy. Each rule says which requests get which fault.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -86,7 +86,8 @@ impl<P: Protocol> RuleBuilder<'_, P> {
         self
     }
 
-    /// Applies only to one request. The next one is number 1.
+    /// Applies only to the request with this number, counted from now on. The next request is
+    /// number 1.
     pub fn nth(mut self, number: u64) -> Self {
         self.matcher.skip = number.saturating_sub(1);
         self.times(1)
@@ -99,7 +100,8 @@ impl<P: Protocol> RuleBuilder<'_, P> {
         self
     }
 
-    /// Loses the request, so the server doesn't get it. Each protocol says what the client notices.
+    /// Loses the request, so the server doesn't get it. What the client notices depends on the
+    /// protocol, and is documented on the protocol's type.
     pub fn drop_before(self) -> Applied {
         self.add(Action::DropBefore)
     }

@@ -1,4 +1,5 @@
-//! Records each request, and looks up its rule.
+//! Records each request that passes through a test proxy, and looks up the rule that says which
+//! fault it gets.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use super::rules::Rules;
 
 const MAX_REQUESTS: usize = 4_096;
 
-/// What all connections of a proxy share with the test.
+/// The rules and the recorded requests, which all connections of a proxy share with the test.
 pub(crate) struct Traffic<P: Protocol> {
     pub(super) rules: Rules<P>,
     pub(super) counts: watch::Sender<BTreeMap<P::Operation, u64>>,
@@ -47,7 +48,7 @@ impl<P: Protocol> Traffic<P> {
         }
         requests.push_back(request.to_owned());
 
-        // This comes last, so that a test that waits for the count also sees the rest.
+        // Updates the count last, so that a test that waits for it also sees the recorded request.
         self.counts.send_modify(|counts| *counts.entry(operation.clone()).or_default() += 1);
         (InFlight { traffic: self.clone(), operation }, action)
     }

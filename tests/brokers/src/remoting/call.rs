@@ -1,3 +1,5 @@
+//! Sends single requests to a RocketMQ server, in its own "remoting" protocol.
+
 use std::time::Duration;
 
 use bytes::Bytes;

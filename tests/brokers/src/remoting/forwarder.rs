@@ -1,4 +1,5 @@
-//! Forwards the frames of one server's connections and applies the rules.
+//! The core of the RocketMQ test proxy: forwards frames between clients and one server, and applies
+//! the test's rules for faults.
 
 use std::collections::HashMap;
 use std::io::{Error, ErrorKind, Result};
@@ -26,9 +27,10 @@ const MAX_PENDING: usize = 16_384;
 
 /// The state of one server's proxy, shared by its connections.
 pub(super) struct Forwarder {
-    /// `HOST:PORT`.
+    /// The server's address, `HOST:PORT`.
     upstream: String,
-    /// Addresses to replace in answers, with their replacements. All are in quotes.
+    /// The addresses to replace in answers, each with its replacement. Both include their JSON
+    /// quotes.
     addresses: Vec<(String, String)>,
     traffic: Arc<Traffic<Remoting>>,
 }
@@ -63,7 +65,8 @@ impl Serve for Forwarder {
     async fn serve(self: Arc<Self>, connection: Connection) {
         let connecting = timeout(CONNECT_TIMEOUT, TcpStream::connect(&self.upstream)).await;
         let Ok(Ok(server)) = connecting else { return };
-        // Otherwise a small frame would wait until the previous one is acknowledged.
+        // Turns off Nagle's algorithm, which would hold back a small frame until the previous one
+        // is acknowledged.
         let _ = server.set_nodelay(true);
         let (from_client, to_client) = split(connection);
         let (from_server, to_server) = server.into_split();
@@ -73,7 +76,8 @@ impl Serve for Forwarder {
             to_server: Mutex::new(to_server),
             pending: Lock::default(),
         };
-        // An error means that one side closed its connection, or a rule did. Both end here.
+        // Either direction ends when one side closes its connection, or a rule does. The other is
+        // then dropped too.
         tokio::select! {
             _ = link.forward_requests(from_client) => {}
             _ = link.forward_responses(from_server) => {}
@@ -132,7 +136,8 @@ impl Link {
         frame.write(&mut *self.to_server.lock().await).await
     }
 
-    /// Remembers the action for the answer. Does nothing for a one-way request.
+    /// Remembers what to do with the request's answer. A one-way request has no answer, so it isn't
+    /// remembered.
     fn add_pending(
         &self,
         header: &Header,

@@ -11,7 +11,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 // More than the 16 MiB that servers and clients accept, so that tests can exceed their limit.
 const MAX_FRAME_SIZE: usize = 20 * 1024 * 1024;
 
-// The lower three bytes of the field are the header's length. The highest byte is the encoding.
+// A frame's second 32-bit field has the header's length in its lower three bytes, and the header's
+// encoding in its highest byte.
 const LENGTH_MASK: u32 = 0x00ff_ffff;
 const JSON: u8 = 0;
 const BINARY: u8 = 1;
@@ -19,7 +20,8 @@ const BINARY: u8 = 1;
 const ANSWER_FLAG: i32 = 1;
 const ONE_WAY_FLAG: i32 = 2;
 
-// "Other" programming language, and a version that supports all fields.
+// How we describe ourselves in a header: as a client in some "other" programming language, with a
+// protocol version that supports all fields.
 const LANGUAGE: &str = "OTHER";
 const VERSION: i32 = 475;
 
@@ -30,6 +32,7 @@ pub type Fields = BTreeMap<String, String>;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Header {
     pub(crate) code: i32,
+    /// The number by which an answer is matched to its request.
     pub(crate) opaque: i32,
     pub(crate) flag: i32,
     pub(crate) remark: Option<String>,

@@ -1,4 +1,5 @@
-//! Sends messages and reads offsets as another program would.
+//! Sends messages to RocketMQ and reads a group's offsets, as another program would. Tests use this
+//! where the Java client would be too slow.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::UNIX_EPOCH;
@@ -69,8 +70,9 @@ pub enum SendBack {
     DeadLetter,
 }
 
-/// Sends a message to a topic's first queue. Then sends it back and moves the group past it, as a
-/// push consumer does.
+/// Sends a message to a topic's first queue, and then acts as a push consumer that fails to handle
+/// it: returns the message to the broker, and moves the group's offset past it. Returns the
+/// message's id.
 ///
 /// # Errors
 /// The broker doesn't answer, or rejects a request.
@@ -119,7 +121,7 @@ async fn store(
     properties.extend(message.properties);
     let properties: String =
         properties.iter().map(|(name, value)| format!("{name}\u{1}{value}\u{2}")).collect();
-    // The Java client chooses the same queue for a group.
+    // Chooses the queue from the group's hash, as the Java client does.
     let hash = message.group.map_or(number, |group| java_hash(group).unsigned_abs().into());
     let queue = (hash % u64::from(queues)).to_string();
     let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis().to_string();
@@ -140,7 +142,8 @@ async fn store(
     ];
     let answer = call_ok(broker, code::SEND_MESSAGE, &fields, message.body).await?;
 
-    // The broker's own id ends with the position in its log, in 16 hexadecimal digits.
+    // The broker's own id for the message ends with the message's position in the broker's log, as
+    // 16 hexadecimal digits.
     let field = |name| answer.fields.get(name).cloned().unwrap_or_default();
     let log_offset =
         u128::from_str_radix(&field("msgId"), 16).unwrap_or_default() & u128::from(u64::MAX);

@@ -1,8 +1,8 @@
 //! RocketMQ's remoting protocol: single calls, and a proxy that simulates faults.
 //!
-//! The proxy is in front of the name server and every broker. It replaces the brokers' addresses in
-//! the name server's answers by its own. A client that uses its `namesrv`
-//! therefore always uses the proxy. The proxy counts requests by their [`code`], and applies rules:
+//! The proxy is in front of the name server and every broker. In the name server's answers, it
+//! replaces the brokers' addresses with its own. So a client that starts at `proxy.namesrv()` sends
+//! everything through the proxy. The proxy counts requests by their [`code`], and applies rules:
 //!
 //! ```no_run
 //! # use std::time::Duration;

@@ -1,3 +1,5 @@
+//! The faults that a test can simulate only with the RocketMQ proxy.
+
 use std::sync::Arc;
 
 use super::call::Answer;
@@ -13,7 +15,8 @@ pub struct Request {
 }
 
 impl Request {
-    /// A header field such as `topic`. Those of `SEND_MESSAGE_V2` have names of one letter.
+    /// Returns a header field such as `topic`. The fields of `SEND_MESSAGE_V2` have names of one
+    /// letter.
     #[must_use]
     pub fn field(&self, name: &str) -> Option<&str> {
         self.fields.get(name).map(String::as_str)

@@ -1,3 +1,5 @@
+//! Starts the test proxy for RocketMQ.
+
 use super::forwarder::Forwarder;
 use super::protocol::Remoting;
 use crate::proxy::{Network, Proxy, Traffic};

@@ -1,4 +1,4 @@
-//! Reads the messages of a queue without consuming them.
+//! Lets tests read the messages of a RocketMQ queue without consuming them.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ const OFFSET_MOVED: i32 = 21;
 const NAME_END: char = '\u{1}';
 const VALUE_END: char = '\u{2}';
 
-/// The consumer group for reading queues. It removes nothing.
+/// The consumer group with which `pull` reads. It never commits an offset.
 pub const READER_GROUP: &str = "reader";
 
 /// A message as the broker stores it.
@@ -50,7 +50,8 @@ impl StoredMessage {
             (message.try_get_u32()?, message.try_get_u32()?, message.try_get_u64()?);
         let (_physical, _system, _born) =
             (message.try_get_u64()?, message.try_get_u32()?, message.try_get_u64()?);
-        // These sizes are right for IPv4 addresses, and the test broker listens on loopback.
+        // Each address takes eight bytes with IPv4, which the test broker uses because it listens
+        // on loopback.
         let (_born_host, _stored, _host) =
             (message.try_get_u64()?, message.try_get_u64()?, message.try_get_u64()?);
         let (reconsumed, _prepared) = (message.try_get_i32()?, message.try_get_u64()?);

@@ -1,4 +1,4 @@
-//! Common changes for a rule's action `rewrite`.
+//! Ready-made changes to SQS's answers, which a test can pass to the proxy's `rewrite`.
 
 use serde_json::Value;
 

@@ -1,4 +1,5 @@
-//! Forwards requests and applies the rules.
+//! The core of the SQS test proxy: forwards requests to the server, and applies the test's rules
+//! for faults.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -39,7 +40,7 @@ const ANNOUNCED_LENGTH: u64 = 4_096;
 
 type ProxyResponse = Response<UnsyncBoxBody<Bytes, Infallible>>;
 
-/// Closes the connection without an answer.
+/// The error that closes a connection without an answer.
 #[derive(Debug, thiserror::Error)]
 #[error("connection closed on purpose, or because there is no answer from the server")]
 pub(super) struct Closed;
@@ -65,7 +66,8 @@ impl Forwarder {
         }
     }
 
-    /// Dropped at any point if the client or the proxy closes the connection.
+    /// Handles one request. This future is dropped at any point if the client or the proxy closes
+    /// the connection.
     pub(super) async fn handle(
         self: Arc<Self>,
         request: Request<Incoming>,

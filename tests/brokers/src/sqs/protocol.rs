@@ -1,3 +1,5 @@
+//! The faults that a test can simulate only with the SQS proxy.
+
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -54,8 +56,8 @@ impl RuleBuilder<'_, SqsHttp> {
         self.inject(Fault::Rewrite(Arc::new(edit)))
     }
 
-    /// Removes the first entries from a batch, and reports them as failed. The server gets only the
-    /// others.
+    /// Removes the first `first` entries from a batch request, and reports them as failed. The
+    /// server gets only the others.
     pub fn fail_entries(self, first: usize, code: &str, sender_fault: bool) -> Applied {
         self.inject(Fault::FailEntries { first, code: code.to_owned(), sender_fault })
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 const COMPOSE: &str = include_str!("../../../../docker-compose.yaml");
 
-/// The text between the first `marker` and the next `end`, after `anchor`.
+/// Finds `anchor`, then the next `marker`, and returns the text from there up to `end`.
 fn value<'a>(text: &'a str, anchor: &str, marker: &str, end: char) -> &'a str {
     let value = text.split_once(anchor).and_then(|(_, rest)| rest.split_once(marker));
     value.and_then(|(_, rest)| rest.split(end).next()).unwrap_or("(not found)")
@@ -25,7 +25,7 @@ fn the_images_have_the_versions_that_the_tests_use() {
         COMPOSE.lines().filter_map(|line| line.trim().strip_prefix("image: ")).collect();
 
     let mut expected = vec![
-        // The tests pin no version. This is the one of Debian 12.
+        // The tests don't pin a version of PostgreSQL, so expect the one that Debian 12 has.
         "postgres:15".to_owned(),
         format!("softwaremill/elasticmq-native:{elasticmq}"),
         format!("kibertoad/fauxqs:{fauxqs}"),
@@ -39,7 +39,8 @@ fn the_images_have_the_versions_that_the_tests_use() {
     assert_eq!(images, expected);
 }
 
-/// What the images of these servers should be. A server's first package has its version.
+/// Returns the expected image of each server that is defined in a broker's crate. The first line of
+/// the server's `packages.txt` gives the version.
 fn images_of_broker_folders(images: &[&str]) -> Vec<String> {
     let brokers = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../host/brokers");
     let with_tested_version = |image: &&str| {

@@ -1,5 +1,5 @@
-//! Checks what the tests that use the servers don't notice: cleanup, and the errors of the
-//! installation.
+//! Tests the parts of this crate that no other test would notice breaking: the cleanup of servers,
+//! and the errors of their installation.
 
 mod compose;
 mod sqs;

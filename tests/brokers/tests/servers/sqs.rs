@@ -1,4 +1,4 @@
-//! The tests that need a server, for which they use one for SQS.
+//! The tests of this crate that need a running server. They use fauxqs, an emulator of SQS.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tokio::process::Command;
 
 use crate::PROGRAM;
 
-/// A server may not outlive a test process that couldn't clean up.
+/// A server must not outlive a test process that had no chance to clean up.
 #[tokio::test]
 async fn a_server_dies_with_a_process_that_was_killed() {
     let mut parent = Command::new(PROGRAM)

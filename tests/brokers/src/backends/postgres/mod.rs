@@ -1,3 +1,5 @@
+//! Installs and starts PostgreSQL for tests, and can crash or freeze it.
+
 pub(super) mod pgbouncer;
 mod programs;
 
@@ -21,10 +23,11 @@ use crate::{Certificate, Error, unique};
 const NAME: &str = "postgres";
 const START_TIMEOUT: Duration = Duration::from_secs(90);
 const START_POLL: Duration = Duration::from_millis(30);
-/// PostgreSQL refuses to run as root, so root starts it as `nobody`.
+/// The user id of `nobody`. PostgreSQL refuses to run as root, so tests that run as root start it
+/// as this user.
 const NOBODY: u32 = 65_534;
 
-/// Only the administrator needs no password.
+/// The server's access rules (`pg_hba.conf`). Every user but the administrator needs a password.
 const ACCESS: &str =
     "host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n";
 
@@ -97,7 +100,8 @@ impl Postgres {
 
     async fn start_with(options: &[&str]) -> Result<Self, Error> {
         let programs = Self::install().await?;
-        // Not with the other servers' files: `nobody` may not be allowed to enter the workspace.
+        // Uses the system's temporary folder rather than the one for the other servers, because
+        // `nobody` may not be allowed to enter the workspace.
         let folder = tempfile::Builder::new().prefix("pumphouse-postgres-").tempdir();
         let folder = folder.map_err(Error::path("creating a folder in", &std::env::temp_dir()))?;
         let data = folder.path().join("data");
@@ -148,7 +152,8 @@ impl Postgres {
         format!("127.0.0.1:{}", self.port.number)
     }
 
-    /// The parent of the server's other processes, if it runs.
+    /// The id of the server's main process, which is the parent of its other processes. `None` if
+    /// it isn't running.
     #[must_use]
     pub fn process_id(&self) -> Option<u32> {
         self.process.as_ref()?.id().as_raw_nonzero().get().try_into().ok()
@@ -187,7 +192,8 @@ impl Postgres {
     pub fn crash(&mut self) {
         self.thaw();
         if let Some(mut process) = self.process.take() {
-            // After SIGKILL, the server's children would outlive it and block its next start.
+            // Sends SIGQUIT, because after SIGKILL the server's children would outlive it and block
+            // its next start.
             let _ = kill_process(process.id(), Signal::QUIT);
             process.wait();
         }
@@ -215,7 +221,8 @@ impl Postgres {
         self.signal_all(Signal::CONT);
     }
 
-    /// Each child of the server has its own process group.
+    /// Sends a signal to the server and to each of its children. One signal to the process group
+    /// wouldn't reach them, because each child has its own group.
     fn signal_all(&self, signal: Signal) {
         let Some(server) = self.process.as_ref().map(Process::id) else { return };
         let _ = kill_process(server, signal);

@@ -1,3 +1,5 @@
+//! Installs and starts PgBouncer, a connection pooler for PostgreSQL, for tests.
+
 use std::fs;
 use std::path::PathBuf;
 

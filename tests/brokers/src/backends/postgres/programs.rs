@@ -22,7 +22,8 @@ pub(crate) async fn find_installed() -> Option<PathBuf> {
     folders.extend(versions.iter().rev().map(|version| format!("{DEBIAN}/{version}/bin").into()));
 
     for folder in folders {
-        // The search path may have links to only some of the programs.
+        // Follows the link to the real folder, because the search path may have links to only some
+        // of the programs.
         let Ok(initdb) = folder.join("initdb").canonicalize() else { continue };
         let folder = initdb.with_file_name("");
         if can_run(&folder).await {
@@ -32,8 +33,8 @@ pub(crate) async fn find_installed() -> Option<PathBuf> {
     None
 }
 
-/// Returns a folder from which the server's user can run the programs. A download may be in root's
-/// home, so this copies it into the server's folder if necessary.
+/// Returns a folder from which the server's user can run the programs. That user can't reach a
+/// download in root's home, so the programs are copied into the server's `folder` if necessary.
 pub(super) async fn make_reachable(programs: PathBuf, folder: &Path) -> Result<PathBuf, Error> {
     if can_run(&programs).await {
         return Ok(programs);

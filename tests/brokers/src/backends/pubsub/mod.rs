@@ -1,3 +1,5 @@
+//! Installs and starts Google's emulator of Pub/Sub for tests.
+
 pub(super) mod sdk;
 
 use std::ffi::OsString;
@@ -11,7 +13,7 @@ use crate::server::{Probe, Server};
 
 const NAME: &str = "pubsub";
 
-/// By default, the emulator logs eight lines for each REST request.
+/// Limits the log to warnings. By default, the emulator logs eight lines for each REST request.
 const LOGGING: &str = "handlers=java.util.logging.ConsoleHandler\n.level=WARNING\n";
 const USE_LOGGING: &str = "-Djava.util.logging.config.file=logging.properties";
 

@@ -24,7 +24,9 @@ const SDK_FOLDERS: [&str; 6] = [
 const JAR_PREFIX: &str = "cloud-pubsub-emulator-";
 const JAR_SUFFIX: &str = "-all.jar";
 
-/// Fails if the configured script doesn't exist. Another emulator might have another version.
+/// Returns the script that starts the emulator, or `None` if no SDK has it. If the environment
+/// names a script that doesn't exist, this fails instead of searching, because another emulator
+/// might have a different version.
 pub(crate) fn pubsub_script() -> Result<Option<PathBuf>, Error> {
     if let Some(configured) = env::var_os(SCRIPT_VARIABLE) {
         return existing(PathBuf::from(configured)).map(Some);
@@ -32,8 +34,8 @@ pub(crate) fn pubsub_script() -> Result<Option<PathBuf>, Error> {
     Ok(sdks().map(|sdk| sdk.join(SCRIPT)).find(|script| script.is_file()))
 }
 
-/// The emulator's jar, which is next to the script's folder. The script only starts it, without our
-/// memory limits.
+/// Returns the emulator's jar, which is in the folder `lib` next to the script's folder. We prefer
+/// to start the jar directly, because the script wouldn't apply our memory limits.
 pub(crate) fn pubsub_jar(script: &Path) -> Option<PathBuf> {
     let script = script.canonicalize().ok()?;
     let folder = script.ancestors().nth(2)?.join("lib");
@@ -58,7 +60,7 @@ pub(crate) fn sdks() -> impl Iterator<Item = PathBuf> {
     SDK_FOLDERS.iter().map(move |location| home.join(location)).chain(sdk_of_gcloud())
 }
 
-/// `gcloud` on the search path is often a link into the SDK.
+/// Finds the SDK through the `gcloud` on the search path, which is often a link into it.
 fn sdk_of_gcloud() -> Option<PathBuf> {
     let path = env::var_os("PATH")?;
     let gcloud = env::split_paths(&path).map(|folder| folder.join("gcloud"));

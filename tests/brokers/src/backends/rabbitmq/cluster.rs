@@ -1,4 +1,5 @@
-//! Several nodes of RabbitMQ that replicate their quorum queues.
+//! Starts a cluster of RabbitMQ nodes for tests of failover. The nodes replicate their quorum
+//! queues.
 
 use std::fs;
 use std::hash::{BuildHasher, RandomState};
@@ -69,7 +70,8 @@ impl RabbitMqCluster {
         if let [node] = self.nodes.as_slice() {
             return node.depth(queue).await;
         }
-        // A former leader may be behind.
+        // Uses a consistent query, because the local replica may be out of date, as on a former
+        // leader.
         let count = "fun rabbit_fifo:query_messages_total/1";
         let query = format!("{{ok, N, _}} = ra:consistent_query({}, {count}), N", replica(queue));
         self.wait_for_value(&query).await
@@ -80,8 +82,8 @@ impl RabbitMqCluster {
         self.nodes.get_mut(number).ok_or_else(no_such_node)?.kill().await
     }
 
-    /// Shuts a node down as for an upgrade. If it `drains`, it first closes its clients' connections
-    /// and hands its queues over, like `rabbitmq-upgrade drain`.
+    /// Shuts a node down as for an upgrade. If `drains` is true, the node first closes its clients'
+    /// connections and hands its queues over, as with `rabbitmq-upgrade drain`.
     pub async fn stop(&mut self, number: usize, drains: bool) -> Result<(), Error> {
         let node = self.nodes.get_mut(number).ok_or_else(no_such_node)?;
         if drains {
@@ -100,7 +102,7 @@ impl RabbitMqCluster {
 
     /// Starts the nodes that are down, and waits until they have joined.
     pub async fn restart(&mut self) -> Result<(), Error> {
-        // All start before we wait for one, because they wait for each other.
+        // Starts all nodes before waiting for any, because they wait for each other.
         let mut starting = Vec::new();
         for node in self.nodes.iter_mut().filter(|node| node.process.is_none()) {
             starting.push((Process::spawn(&node.launch)?, node));
@@ -126,7 +128,8 @@ impl RabbitMqCluster {
     }
 }
 
-/// The cookie lets a program run any code in the nodes, so it is random.
+/// Gives all nodes the same Erlang cookie. It is random, because any program that knows it can run
+/// code in the nodes.
 fn share_cookie(nodes: &[RabbitMq]) -> Result<(), Error> {
     let cookie = format!("{:x}", RandomState::new().hash_one(COOKIE));
     for node in nodes {

@@ -1,3 +1,6 @@
+//! Installs and starts RabbitMQ for tests. Tests manage the server by sending Erlang expressions to
+//! a control socket, which `control.erl` serves.
+
 mod cluster;
 
 use std::fs;
@@ -26,7 +29,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(180);
 const START_POLL: Duration = Duration::from_millis(100);
 const SETTINGS: &str = include_str!("../../../rabbitmq/rabbitmq.conf");
 
-/// Debian 12 and Ubuntu 24.04 have only RabbitMQ 3.
+/// Installs RabbitMQ from conda-forge, because Debian 12 and Ubuntu 24.04 have only version 3.
 const RECIPE: Recipe = Recipe {
     server: NAME,
     files: &[
@@ -66,7 +69,8 @@ pub struct RabbitMq {
     process: Option<Process>,
     _port_mapper: Arc<PortMapper>,
     _cluster_port: Port,
-    /// Has a link to the folder, because the path of a socket must be short.
+    /// A temporary folder with a link to `folder`. It gives the control socket a short path, as
+    /// Unix sockets require.
     shortcut: TempDir,
     _shortcut_remover: Child,
     folder: TempDir,
@@ -111,7 +115,8 @@ impl RabbitMq {
 
         let (port, tls_port) = (Port::reserve()?, Port::reserve()?);
         let cluster_port = Port::reserve()?;
-        // Erlang accepts no client certificate that is self-signed.
+        // Signs the certificates with an authority, because Erlang refuses a self-signed client
+        // certificate.
         write_with_authority(folder.path(), &["server", Self::CERTIFICATE_USER])?;
         let management_tls_port = Port::reserve()?;
         let management_ports = management_port.as_ref().map(|port| (port, &management_tls_port));
@@ -125,7 +130,7 @@ impl RabbitMq {
             folder.path(),
             "env".into(),
             &[
-                // Overrides the script's name for the node.
+                // Overrides the node name that `run.sh` sets.
                 &format!("ERL_FLAGS=-env RABBITMQ_NODENAME {}", node_name(number)),
                 &"sh",
                 &installed.join("run.sh").display(),
@@ -171,7 +176,8 @@ impl RabbitMq {
         self.management_port.as_ref().map(|port| port.number)
     }
 
-    /// The port of the management API for TLS. Nothing listens there without that plugin.
+    /// The TLS port of the management API. Nothing listens there unless the server has the
+    /// management plugin.
     #[must_use]
     pub fn management_tls_port(&self) -> u16 {
         self.management_tls_port.number
@@ -183,7 +189,8 @@ impl RabbitMq {
         self.folder.path()
     }
 
-    /// The socket behind [`Self::eval`], for programs in other languages. See `control.erl`.
+    /// The socket to which [`Self::eval`] sends its expressions, for programs in other languages.
+    /// See `control.erl`.
     #[must_use]
     pub fn control_socket(&self) -> PathBuf {
         self.shortcut.path().join("server/control")
@@ -192,10 +199,11 @@ impl RabbitMq {
     /// Sends SIGKILL, and returns when the server has ended.
     ///
     /// # Errors
-    /// The server was already away.
+    /// The server wasn't running.
     pub async fn kill(&mut self) -> Result<(), Error> {
-        // RabbitMQ saves its list of quorum queues half a second late. A queue that is missing
-        // there loses its messages, and never answers again.
+        // First makes RabbitMQ save its list of quorum queues, which it otherwise does half a
+        // second late. A queue that is missing from the list loses its messages, and never answers
+        // again.
         self.eval("ok = dets:sync(ra_directory_reverse)").await?;
         self.process = None;
         Ok(())
@@ -274,7 +282,8 @@ impl RabbitMq {
         self.eval(&set).await.map(drop)
     }
 
-    /// The number of messages in a queue, including those that are delivered and unsettled.
+    /// The number of messages in a queue, including those that are delivered but not yet
+    /// acknowledged.
     ///
     /// # Errors
     /// The server is away, or the queue doesn't exist.
@@ -283,8 +292,8 @@ impl RabbitMq {
         answer.parse().map_err(|_| Error::Call { endpoint: self.address(), detail: answer })
     }
 
-    /// Runs Python code that has imported `json` and `pika`, a client of AMQP 0-9-1. It gets a
-    /// `channel` that waits for confirmations. Returns what it prints.
+    /// Runs Python code with `json` and `pika`, a client of AMQP 0-9-1, already imported. The code
+    /// gets a `channel` that waits for confirmations. Returns what the code prints.
     ///
     /// # Errors
     /// The code fails. The error has its traceback.
@@ -308,7 +317,8 @@ impl RabbitMq {
     }
 }
 
-/// Tells nodes each other's ports. Erlang would start one itself, but that would outlive the test.
+/// Erlang's port mapper `epmd`, which tells nodes each other's ports. We start it ourselves,
+/// because the one that Erlang starts automatically would outlive the test.
 #[derive(Debug)]
 struct PortMapper {
     _process: Process,
@@ -343,7 +353,8 @@ fn node_name(number: usize) -> String {
     }
 }
 
-/// Anybody who reaches the control socket can run any code.
+/// Restricts the folder to its owner, because anybody who reaches the control socket in it can run
+/// any code.
 fn make_private(folder: &Path) -> Result<(), Error> {
     let only_owner = std::os::unix::fs::PermissionsExt::from_mode(0o700);
     fs::set_permissions(folder, only_owner).map_err(Error::path("protecting", folder))
@@ -356,7 +367,9 @@ fn link_to(folder: &Path) -> Result<TempDir, Error> {
         .map_err(Error::path("linking to", folder))
 }
 
-/// A server in a `static` is never dropped. The shell's input ends however our process ends.
+/// Starts a shell that removes the folder when our process ends. `Drop` isn't enough, because a
+/// server in a `static` is never dropped. The shell waits for its input to close, which happens
+/// however our process ends.
 fn remove_at_exit(folder: &Path) -> Result<Child, Error> {
     let mut shell = std::process::Command::new("sh");
     shell.args(["-c", r#"read -r _; rm -rf "$0""#]).arg(folder).process_group(0);

@@ -1,3 +1,5 @@
+//! Creates topics and consumer groups on a RocketMQ test server.
+
 use serde_json::json;
 
 use super::RocketMq;
@@ -52,6 +54,7 @@ impl RocketMq {
         let (queues, attributes) = (queues.to_string(), format!("+message.type={}", kind.name()));
         let fields = [
             ("topic", name),
+            // RocketMQ's built-in template for new topics.
             ("defaultTopic", "TBW102"),
             ("readQueueNums", &queues),
             ("writeQueueNums", &queues),

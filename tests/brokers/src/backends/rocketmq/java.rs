@@ -14,8 +14,8 @@ use super::RocketMq;
 use crate::{Error, install};
 pub use message::{JavaMessage, Received, Sent};
 
-/// The limit of a run, in addition to the time that it waits for messages. Java starts slowly on a
-/// busy machine.
+/// The time limit for one run of the client, in addition to the time that it waits for messages.
+/// Java starts slowly on a busy machine.
 const RUN_TIMEOUT: Duration = Duration::from_secs(120);
 
 const ERROR_TAIL: usize = 2_000;
@@ -61,8 +61,8 @@ impl JavaClient {
     }
 
     /// Receives messages for an existing group until there are `count` or the time is over. They
-    /// count as consumed, and the next call continues after them. This is a push consumer: the
-    /// group must not also use POP.
+    /// count as consumed, and the next call continues after them. The client is a push consumer, so
+    /// the group must not also receive with POP, the mode that the host uses.
     ///
     /// # Errors
     /// The client can't start.
@@ -136,7 +136,8 @@ async fn spawn() -> Result<Child, Error> {
         .map_err(Error::path("starting", &java))
 }
 
-/// The program prints nothing until it has read all its input.
+/// Writes the input, and then collects the output. That can't deadlock, because the program prints
+/// nothing until it has read all its input.
 async fn run(mut child: Child, input: String) -> std::io::Result<std::process::Output> {
     if let Some(mut pipe) = child.stdin.take() {
         pipe.write_all(input.as_bytes()).await?;

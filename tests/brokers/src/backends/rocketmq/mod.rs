@@ -1,3 +1,5 @@
+//! Installs and starts RocketMQ for tests, and can kill and restart its processes.
+
 mod admin;
 mod java;
 mod node;
@@ -81,7 +83,8 @@ impl RocketMq {
     /// # Errors
     /// Maven, Java or its compiler is missing or fails, or the folder can't be written.
     pub async fn install() -> Result<PathBuf, Error> {
-        // Check this before Maven: the compiler's package also contains Java.
+        // Checks for the compiler before Maven runs, so that the error names the JDK's package.
+        // That package also contains Java itself.
         install::find(JAVAC.program, NAME, JAVAC.package)?;
         install_once(&RECIPE).await
     }

@@ -1,4 +1,4 @@
-//! The process of a name server or a broker.
+//! Runs one process of a RocketMQ test server: its name server or a broker.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) struct Node {
     pub(super) launch: ServerCommand,
     pub(super) port: Port,
-    /// The broker's name. Each broker also creates a topic with its name.
+    /// The node's name. A broker creates a topic with this name, which `wait_for_route` looks up.
     pub(super) name: String,
     pub(super) process: Option<Process>,
 }
@@ -42,8 +42,8 @@ impl Node {
         self.process = None;
     }
 
-    /// Accepts any answer, even an error. The request is cheap, so repeating it doesn't slow down
-    /// the start.
+    /// Waits until the process answers a request, even with an error. The request is cheap, so
+    /// repeating it doesn't slow down the start.
     pub(super) async fn wait_for_answer(&mut self) -> Result<(), Error> {
         let host = self.host();
         let probe = async || call(&host, code::GET_BROKER_CLUSTER_INFO, &[], &[]).await.is_ok();

@@ -1,3 +1,5 @@
+//! The settings that a test can choose for RocketMQ, and the commands that start its processes.
+
 use std::ffi::OsString;
 use std::path::Path;
 
@@ -14,12 +16,12 @@ const NAMESRV: &str = include_str!("../../../rocketmq/namesrv.conf");
 const BROKER: &str = include_str!("../../../rocketmq/broker.conf");
 const LOGIN: &str = include_str!("../../../rocketmq/login.conf");
 
-/// With TLS, a broker would spend the first three seconds generating keys.
+/// Turns TLS off. With TLS, a broker would spend its first three seconds generating keys.
 const NO_TLS: &str = "-Dtls.server.mode=disabled";
 const NAMESRV_MEMORY: [&str; 2] = ["-Xms32m", "-Xmx128m"];
 const BROKER_MEMORY: [&str; 3] = ["-Xms64m", "-Xmx384m", "-XX:MaxDirectMemorySize=1g"];
 
-/// The same options as in the broker's own script.
+/// Gives the broker access to Java's internals, with the same options as in its own start script.
 const BROKER_ACCESS: [&str; 5] = [
     "--add-exports=java.base/jdk.internal.ref=ALL-UNNAMED",
     "--add-opens=java.base/java.nio=ALL-UNNAMED",
@@ -28,7 +30,7 @@ const BROKER_ACCESS: [&str; 5] = [
     "--add-opens=java.base/jdk.internal.ref=ALL-UNNAMED",
 ];
 
-/// A broker also listens on the port that is lower by two.
+/// A broker also listens on a second port: its main port minus this number.
 const SECOND_PORT_BELOW: u16 = 2;
 
 /// The settings of RocketMQ. By default, there is one broker without authentication, and topics and
@@ -73,9 +75,9 @@ impl Setup {
         self
     }
 
-    /// Makes the brokers save their timers every five seconds, which takes a tenth of a core. Use
-    /// this to restart a broker that has leased or delayed messages. Otherwise, it repeats all
-    /// timers since its start.
+    /// Makes the brokers save the state of their timers every five seconds, which takes a tenth of
+    /// a core. Use this if a test restarts a broker that has leased or delayed messages. Otherwise
+    /// the restarted broker fires all timers since its first start again.
     #[must_use]
     pub fn save_timers(self) -> Self {
         self.setting("timerFlushIntervalMs", "5000")
@@ -98,8 +100,9 @@ impl Setup {
         self
     }
 
-    /// Requires this certificate from clients that use TLS, and also uses it for the servers. The
-    /// tests don't use TLS.
+    /// Makes the servers offer TLS with this certificate, and require the same certificate from
+    /// clients that use TLS. Connections without TLS still work, because this crate's own requests
+    /// don't use it.
     #[must_use]
     pub fn mutual_tls(self, certificate: &Certificate) -> Self {
         let Certificate { certificate, key } = certificate;
@@ -171,11 +174,12 @@ impl Setup {
     fn common(&self, jars: &Path, folder: &Path) -> Vec<OsString> {
         let mut arguments: Vec<OsString> = install::JVM_OPTIONS.iter().map(Into::into).collect();
         arguments.push(NO_TLS.into());
-        // The servers write logs to the first folder, and search the second for the files of a
-        // normal installation.
+        // The servers write their logs to `user.home`, and search `rocketmq.home.dir` for the files
+        // of a normal installation.
         arguments.push(format!("-Duser.home={}", folder.display()).into());
         arguments.push(format!("-Drocketmq.home.dir={}", folder.display()).into());
-        // Each start unpacks a library of 12 MB here, and a killed process doesn't remove it.
+        // Each start unpacks a library of 12 MB into the temporary folder, and a killed process
+        // doesn't remove it. In the server's own folder, it is removed with the other files.
         arguments.push(format!("-Djava.io.tmpdir={}", folder.display()).into());
         arguments
             .extend(self.properties.iter().map(|(name, value)| format!("-D{name}={value}").into()));

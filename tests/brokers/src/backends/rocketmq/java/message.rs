@@ -1,3 +1,6 @@
+//! The messages that tests send and receive with RocketMQ's Java client, and their JSON form for
+//! `Client.java`.
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
