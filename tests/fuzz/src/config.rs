@@ -1,5 +1,5 @@
-//! The configuration parser. Any text must give either a configuration or a list of findings, and
-//! both must be printable.
+//! The fuzz target for the configuration parser. Any text must give either a configuration or a
+//! list of errors, and both must be printable.
 
 use std::path::Path;
 

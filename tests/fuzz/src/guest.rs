@@ -1,5 +1,5 @@
-//! The boundary between host and guest: a guest that answers with arbitrary bytes at an arbitrary
-//! address.
+//! The fuzz target for a handler's answer. A hostile handler (the *guest*) returns arbitrary bytes
+//! at an arbitrary address, and the host must survive that.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
@@ -13,7 +13,7 @@ use tokio::runtime::Runtime;
 struct Fixture {
     runtime: Runtime,
     handler: Arc<LoadedHandler>,
-    /// Dropping the sandbox would stop it.
+    /// Kept only so that the sandbox keeps running.
     _sandbox: Sandbox,
     _file: tempfile::TempPath,
 }
@@ -29,7 +29,7 @@ static FIXTURE: LazyLock<Fixture> = LazyLock::new(|| {
     Fixture { runtime, handler, _sandbox: sandbox, _file: file }
 });
 
-/// Makes the guest answer with these bytes.
+/// Sends these bytes to the guest as a message's body. The guest builds its answer from them.
 ///
 /// # Panics
 /// If the call ends with a fault that the guest didn't cause.
@@ -54,7 +54,7 @@ pub fn guest(data: &[u8]) {
     }
 }
 
-/// Uses a single thread, because fuzzing runs many of these processes concurrently.
+/// Creates a runtime with a single thread, because fuzzing runs many processes concurrently.
 pub(crate) fn runtime() -> Runtime {
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap()
 }

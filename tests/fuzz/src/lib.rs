@@ -1,7 +1,8 @@
 //! The fuzz targets: one function each, which takes bytes and panics if it finds a bug.
 //!
-//! The programs in `fuzz/` call these functions with coverage, for as long as you let them run.
-//! This crate's own test runs them for a few seconds with the corpora and mutations of them.
+//! The programs in `fuzz/` call these functions from a coverage-guided fuzzer, for as long as you
+//! let them run. This crate's own test calls them for a few seconds, with the saved inputs in
+//! `fuzz/corpus` and with random mutations of those inputs.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a target reports a bug by panicking")]
 
 mod config;

@@ -1,6 +1,7 @@
-//! Mutates inputs at random from a seed. The short run uses this instead of coverage.
+//! Mutates fuzzing inputs at random, from a seed. The test in `tests/short.rs` uses this, because
+//! it runs without a coverage-guided fuzzer.
 
-/// A random number generator. The same seed gives the same numbers.
+/// A random number generator (`SplitMix64`). The same seed gives the same numbers.
 #[derive(Debug, Clone)]
 pub struct Rng(u64);
 
@@ -103,9 +104,9 @@ fn random_slice<'a>(bytes: &'a [u8], rng: &mut Rng) -> &'a [u8] {
     bytes.get(from..end).unwrap_or_default()
 }
 
-/// Replaces a part of a valid file. The first two bytes of `data` choose the position, and the
-/// third chooses whether the file ends after the replacement. The result always differs from
-/// `original`.
+/// Returns `original` with a part overwritten. The first two bytes of `data` choose the position,
+/// the third chooses whether the file ends after the new part, and the rest is the new part. The
+/// result always differs from `original`.
 #[must_use]
 pub fn corrupt(original: &[u8], data: &[u8]) -> Vec<u8> {
     let byte = |at: usize| usize::from(data.get(at).copied().unwrap_or(0));

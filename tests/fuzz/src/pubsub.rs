@@ -1,10 +1,11 @@
-//! The wire format of Pub/Sub.
+//! The fuzz target for decoding and encoding Pub/Sub's messages.
 
 use pumphouse_pubsub::fuzzing::{can_encode, decode};
 
 use crate::rejected::{dead_letter, plain_message};
 
-/// Decodes a Pub/Sub message in its protobuf encoding. The first byte is reserved for flags.
+/// Decodes a Pub/Sub message from protobuf, and encodes it again. The input's first byte is
+/// ignored, because it is reserved for flags.
 ///
 /// # Panics
 /// If the host's code for Pub/Sub panics.

@@ -1,5 +1,5 @@
-//! Publishes a received message again, because the encoder must accept everything that the decoder
-//! returns.
+//! Turns a decoded message into an outgoing one. The fuzz targets pass that to a broker's encoder,
+//! which must cope with everything that the decoder returns.
 
 use pumphouse_contract::{
     Count, Delivery, Message, Outgoing, Reason, RejectionCause, RejectionOrigin, Timestamp,

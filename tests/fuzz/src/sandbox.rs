@@ -1,4 +1,5 @@
-//! Deployments: arbitrary bytes as a component, and arbitrary bytes in the cache of compiled code.
+//! The fuzz targets for loading a handler: arbitrary bytes as a component, and arbitrary bytes in
+//! the cache of compiled code.
 
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
@@ -52,8 +53,8 @@ pub fn artefact(data: &[u8]) {
     assert_acks(&cache, &handler);
     for path in list_files(&cache) {
         let original = std::fs::read(&path).unwrap();
-        // Replace the file instead of writing into it. The host may have mapped it, and doesn't
-        // defend against changes of its memory.
+        // Replaces the file instead of writing into it. The host may have mapped the old file into
+        // memory, and isn't meant to defend against changes to its own memory.
         let new_file = path.with_extension("fuzzed");
         std::fs::write(&new_file, corrupt(&original, data)).unwrap();
         std::fs::rename(&new_file, &path).unwrap();

@@ -1,4 +1,4 @@
-//! The wire format of SQS and SNS.
+//! The fuzz target for decoding and encoding the messages of SQS and SNS.
 
 use pumphouse_contract::BrokerCount;
 use pumphouse_sqs::fuzzing::{RawMessage, can_encode, decode};

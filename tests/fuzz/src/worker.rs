@@ -1,4 +1,5 @@
-//! The events that a compromised worker can send to its host.
+//! The fuzz target for the events that a *worker*, the process that runs a tenant's handlers, sends
+//! to its host. A worker may be compromised, so the host must check every value.
 
 use std::time::Duration;
 
@@ -11,18 +12,21 @@ use pumphouse_sandbox::{check_answer, check_publication};
 const ELAPSED: Duration = Duration::from_secs(1);
 const MAX_LINE_BYTES: usize = 4_096;
 const MAX_LINES: usize = 32;
-/// The host adds up the counts of many calls.
+/// The highest usage figure that the host may accept for one call. It adds up the figures of many
+/// calls, and the sum must not overflow.
 const MAX_COUNT: u64 = 1 << 40;
 
-/// Decodes the bytes as one of a worker's frames, without its length.
+/// Decodes the bytes as one frame from a worker, without the length prefix. Then applies the host's
+/// checks, and inspects the result.
 ///
 /// # Panics
-/// The host would use a value that no honest worker can send.
+/// If the host would use a value that no honest worker can send.
 pub fn worker(data: &[u8]) {
     let Some(event) = decode_event(data) else { return };
     match event {
         Event::Finished(_, Some(answer)) => {
-            // The list of outcomes fits a call with one message or with two, or neither.
+            // Pretends that the call had one or two messages, to match the number of outcomes if
+            // possible. With any other number, the host must notice the mismatch.
             let messages = answer.result.as_ref().map_or(1, |it| it.0.len().clamp(1, 2));
             check_answer(*answer, messages, ELAPSED)
                 .split(messages)
@@ -54,7 +58,7 @@ fn check_report(CallReport { result, usage, output, hold, .. }: CallReport) {
     }
 }
 
-/// A guest gives its delays in milliseconds, with 64 bits.
+/// Checks that a delay fits into 64 bits of milliseconds, as every delay from a real handler does.
 fn check_delay(delay: Option<Duration>) {
     assert!(u64::try_from(delay.unwrap_or_default().as_millis()).is_ok(), "{delay:?}");
 }

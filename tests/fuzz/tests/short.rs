@@ -1,4 +1,5 @@
-//! The short run: tries each target with its corpus, and then with mutations from fixed seeds.
+//! A short fuzzing run for the ordinary tests. It tries each fuzz target with its saved inputs (the
+//! *corpus*), and then with mutations of them from fixed seeds.
 //!
 //! | variable | effect |
 //! |---|---|
@@ -78,7 +79,8 @@ targets! { rocketmq }
 #[cfg(feature = "rabbitmq")]
 targets! { amqp_1_0 amqp_0_9_1 }
 
-/// Otherwise a change of the protocol would leave the target with nothing to check.
+/// A change of the workers' protocol could make the saved inputs undecodable. The target `worker`
+/// would then pass without checking anything.
 #[test]
 fn the_corpus_of_worker_has_valid_events() {
     for input in read_corpus(TARGETS.iter().find(|target| target.name == "worker").unwrap()) {

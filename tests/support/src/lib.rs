@@ -1,4 +1,5 @@
-//! Helpers for tests: waits with a time limit, and sample messages.
+//! Helpers for tests: waits with a time limit, and sample messages. A *copy* here is a dead letter,
+//! which the host publishes as a copy of the rejected message.
 //!
 //! ```
 //! use pumphouse_test_support::{numbered_headers, sample_copy};
@@ -25,13 +26,14 @@ use pumphouse_contract::{
 
 pub use wait::{TimedOut, eventually, eventually_some, wait_until, within_a_minute};
 
-/// The cache of compiled components that all test programs share. It keeps tenants apart, so tests
-/// with an interpreter use the tenant `acme`.
+/// The folder in which all test programs cache their compiled components. Each tenant has its own
+/// entries, so tests with a Python or JavaScript handler all use the tenant `acme`, to compile the
+/// interpreter only once.
 pub fn compile_cache() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/tests/compiled")
 }
 
-/// Settles one delivery.
+/// Acknowledges or releases one delivery, and returns the broker's answer.
 pub async fn settle(
     source: &dyn Source,
     delivery: &Delivery,
@@ -46,7 +48,7 @@ pub async fn ack(source: &dyn Source, delivery: &Delivery) {
     settle(source, delivery, Action::Remove).await.expect("an acknowledgement");
 }
 
-/// Releases a delivery, and expects that to succeed.
+/// Returns a delivery to its queue with a delay, and expects that to succeed.
 pub async fn release(source: &dyn Source, delivery: &Delivery, delay: Duration) {
     settle(source, delivery, Action::Release(delay)).await.expect("a release");
 }
@@ -66,7 +68,8 @@ pub fn body(delivery: &Delivery) -> &str {
     std::str::from_utf8(&delivery.message.body).expect("a text")
 }
 
-/// Checks that each difference contains the text at the same position.
+/// Checks that there are as many `differences` as `texts`, and that each contains the text with the
+/// same index.
 pub fn assert_each(differences: &[String], texts: &[&str]) {
     let fits = differences.len() == texts.len()
         && differences.iter().zip(texts).all(|(difference, text)| difference.contains(text));
@@ -108,7 +111,8 @@ pub fn sample_message(headers: Headers) -> Outgoing {
     Outgoing { headers, body: Bytes::from_static(b"text"), ..Outgoing::default() }
 }
 
-/// The headers without rejection metadata. They are sorted, because attributes have no order.
+/// The headers without rejection metadata. They are sorted, because many brokers don't keep their
+/// order.
 pub fn sorted_headers(headers: &Headers) -> Vec<(String, String)> {
     let is_metadata = |name: &str| names::RESERVED.contains(&name);
     let headers = headers.iter().filter(|(name, _)| !is_metadata(name));
@@ -139,7 +143,7 @@ fn any_header() -> impl Strategy<Value = (String, HeaderValue)> {
     (name, value)
 }
 
-/// Random copies, with headers that break the rules of each broker.
+/// Generates random dead letters, including ones whose headers break the limits of each broker.
 pub fn any_copy() -> impl Strategy<Value = Outgoing> {
     let headers = prop_oneof![
         3 => proptest::collection::vec(any_header(), 0..12),
@@ -176,7 +180,8 @@ pub fn keyed(body: &str, key: &str) -> Outgoing {
     Outgoing { ordering_key: Some(key.to_owned()), ..outgoing(body) }
 }
 
-/// A handler's message, as the host publishes it. Its number is its body and its identity.
+/// A message that a handler has published, as the host sends it. `number` is its body, and also
+/// determines its idempotency key.
 pub fn from_handler(number: usize, key: Option<&str>) -> Outgoing {
     let identity = format!("{number:032x}");
     Outgoing {
@@ -187,12 +192,12 @@ pub fn from_handler(number: usize, key: Option<&str>) -> Outgoing {
     }
 }
 
-/// The copy that the host publishes for a rejected delivery.
+/// The dead letter that the host publishes for a rejected delivery.
 pub fn reject(original: &Delivery, description: &str) -> Outgoing {
     reject_message(&original.message, original.broker_count.count(), description)
 }
 
-/// The copy that the host publishes for a rejected message.
+/// The dead letter that the host publishes for a rejected message.
 pub fn reject_message(message: &Message, count: Count, description: &str) -> Outgoing {
     let origin = RejectionOrigin {
         source: "orders",
@@ -204,7 +209,8 @@ pub fn reject_message(message: &Message, count: Count, description: &str) -> Out
     to_dead_letter(message, count, Reason::Unacceptable, &cause, origin)
 }
 
-/// Removes metadata from a copy, as the pump does, until it can be encoded.
+/// Shortens a dead letter's metadata until `encode` accepts it, as the host does. Returns the
+/// encoded message.
 pub fn shrink_until_ok<T>(
     copy: &mut Outgoing,
     encode: impl Fn(Outgoing) -> Result<T, TextError>,

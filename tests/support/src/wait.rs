@@ -1,4 +1,5 @@
-//! Waits with a time limit. They use Tokio's clock, so they also work on paused time.
+//! Functions that wait for something in a test, with a time limit. They use Tokio's clock, so they
+//! also work while that clock is paused.
 
 use std::time::Duration;
 
@@ -16,7 +17,8 @@ pub struct TimedOut {
     what: String,
 }
 
-/// Waits for something that would otherwise never happen, or only much later.
+/// Returns the future's result, or panics after a minute. Use it where a bug would make the test
+/// hang.
 pub async fn within_a_minute<T>(future: impl Future<Output = T>) -> T {
     timeout(MINUTE, future).await.expect("a result within a minute")
 }

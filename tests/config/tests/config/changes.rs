@@ -1,4 +1,5 @@
-//! The effects of a reload. These tests need several brokers, or a cloud broker.
+//! Tests which subscriptions a reload of the configuration starts, stops or restarts. These tests
+//! are here rather than in `host/config` because they need several brokers, or a cloud broker.
 
 use pumphouse_config::{Changes, Config, Delta};
 

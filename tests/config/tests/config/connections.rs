@@ -1,11 +1,13 @@
-//! Several connections to one kind of broker.
+//! Tests configurations with several connections to one kind of broker. Tests named `f_5_…` check
+//! the rule that messages must not go in a loop (F-5).
 
 use pumphouse_config::{Code, Config};
 use pumphouse_contract::Rule;
 
 use crate::common::{at_key, errors, parse_valid, single_error, with_handler};
 
-/// A subscription whose source and destination are given as dotted keys.
+/// Returns the TOML of a subscription. `source` and `dead_letter` are dotted keys with a value,
+/// such as `sqs.queue = 'orders'`.
 fn subscription(name: &str, source: &str, dead_letter: &str) -> String {
     format!(
         "[subscriptions.{name}]\nhandler = \"acme/orders\"\nmax_deliveries = 1\nsource.{source}\ndead_letter.{dead_letter}\n"
@@ -16,7 +18,7 @@ fn file(sections: &str, source: &str, dead_letter: &str) -> String {
     format!("{sections}\n{}", with_handler(&subscription("orders", source, dead_letter)))
 }
 
-/// The queues `orders` and `dead`, in two accounts.
+/// A configuration with two SQS connections, each of which has the queues `orders` and `dead`.
 fn two_accounts() -> String {
     let sections = "sqs.region = 'eu-west-1'\nsqs.connections.us = { region = 'us-east-1' }";
     let on_us = |queue| format!("sqs = {{ connection = 'us', queue = '{queue}' }}");
@@ -79,7 +81,8 @@ fn a_reload_restarts_a_subscription_whose_destination_gets_another_address() {
     assert_eq!(changes.subscriptions.restarted, ["orders"]);
 }
 
-/// Whether a source on the default connection and a destination on `b` form a loop.
+/// Whether the host reports a loop for a source on the default connection and a dead-letter
+/// destination on the connection `b`. `sections` has the keys of these two connections.
 fn is_loop(broker: &str, sections: [&str; 2], source: &str, dead_letter: &str) -> bool {
     let [default, named] = sections;
     let errors = errors(&file(

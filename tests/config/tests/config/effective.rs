@@ -1,8 +1,11 @@
-//! Effective settings of subscriptions.
+//! Tests the effective settings of subscriptions, as `pumphouse check` shows them. A *native* limit
+//! is a delivery limit that the broker applies. A prefix such as `s_1_` names a rule in
+//! `docs/how-it-works/rules.md`.
 
 use crate::common::{parse_valid, with_pubsub, with_rocketmq, with_sqs, with_subscription};
 
-/// S-1: the output of `check`, and that of `check --verbose` for the first two.
+/// The snapshot has the sentence that `check` prints for each subscription. For the first two, it
+/// also has the rows of `check --verbose` (S-1).
 #[test]
 fn s_1_each_subscription_is_one_sentence() {
     let dead = "dead_letter = { pubsub.topic = \"orders-dead\" }\n";
@@ -33,7 +36,7 @@ fn s_1_each_subscription_is_one_sentence() {
     insta::assert_snapshot!(output);
 }
 
-/// C-15: the lower of `max_deliveries` and the native limit applies.
+/// The lower of `max_deliveries` and the native limit applies (C-15).
 #[test]
 fn c_15_the_lower_limit_applies() {
     let limit = |budget: &str, native: &str| {

@@ -1,4 +1,5 @@
-//! Errors: their positions and messages. These tests need several brokers, or a cloud broker.
+//! Tests the positions and messages of configuration errors. These tests are here rather than in
+//! `host/config` because they need several brokers, or a cloud broker.
 
 use std::path::{Path, PathBuf};
 
@@ -10,7 +11,8 @@ use crate::common::{
 };
 use crate::keys::{KEYS, Key, assignment};
 
-/// Each file with its error's key and code. `# here` marks the wrong line in the file.
+/// The files in `tests/invalid`, each with the key and the code of its error. In each file, `#
+/// here` marks the wrong line.
 const WRONG_FILES: [(&str, &str, Code); 6] = [
     ("top_level", "tennants", Code::UnknownKey),
     ("pump", "subscriptions.orders.max_delivery", Code::UnknownKey),
@@ -45,7 +47,7 @@ fn an_error_has_the_right_line_and_key() {
     }
 }
 
-/// The complete output, without colours.
+/// Compares the complete error output, without colours, with a snapshot.
 #[test]
 fn a_finding_shows_its_line_and_the_nearest_name() {
     for (name, ..) in WRONG_FILES {

@@ -1,4 +1,5 @@
-//! `grants.publish`, `grants.database` and `grants.tcp`.
+//! Tests how the configuration reads and checks `grants.publish`, `grants.database` and
+//! `grants.tcp`. A prefix such as `t_8_` names a rule in `docs/how-it-works/rules.md`.
 
 use std::fs;
 
@@ -150,7 +151,8 @@ fn f_5_a_loop_is_reported_at_the_grant_that_begins_it() {
     let to_itself = orders("publish.again.sqs.queue = 'arn:aws:sqs:eu-west-1:123456789012:orders'");
     assert_eq!(errors(&to_itself), at_grant("publish.again", LOOP));
 
-    // Somebody reads the dead letters and the audit queue too, but they lead nowhere.
+    // The subscriptions `repair` and `review` also read from `orders`' outputs, but publish
+    // nothing. So the error must not blame the keys that lead to them.
     let pipeline = |last_grant| {
         [
             orders("publish.audit.sqs.queue = 'audit'\npublish.events.pubsub.topic = 'events'"),

@@ -55,6 +55,7 @@ fn every_key_of_release_0_1_still_exists() {
     }
 }
 
-// The files that are included from `host/config` use these.
+// Shows that these dependencies are needed. Only the files that are included from `host/config` use
+// them.
 use tempfile as _;
 use toml_span as _;

@@ -1,4 +1,5 @@
-//! Queues in PostgreSQL.
+//! Tests the configuration of queues in PostgreSQL. A prefix such as `s_1_` names a rule in
+//! `docs/how-it-works/rules.md`.
 
 use pumphouse_config::Code;
 

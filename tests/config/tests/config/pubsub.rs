@@ -1,4 +1,5 @@
-//! Pub/Sub with keys that belong to another broker.
+//! Tests the errors for a Pub/Sub configuration, especially one with keys that belong to another
+//! broker. The *native* policy is the broker's own dead-letter policy, in the key `native`.
 
 use pumphouse_config::Code;
 use pumphouse_contract::Severity;
@@ -9,12 +10,13 @@ const DEAD: &str = "dead_letter = { pubsub.topic = \"orders-dead\" }\n";
 const NATIVE: &str =
     "native = { max_delivery_attempts = 5, dead_letter.topic = \"orders-native\" }\n";
 
-/// A valid subscription with a native policy and a destination.
+/// A valid subscription with a native policy and a destination. `more` adds keys to its source.
 fn valid_source(more: &str) -> String {
     with_pubsub(&format!("subscription = \"orders-work\"{more}"), &format!("{DEAD}{NATIVE}"))
 }
 
-/// C-15, C-16: a native policy uses its broker's names.
+/// Each broker has its own names for the keys of `native`. If a file uses another broker's name,
+/// the error suggests the right one (C-15, C-16).
 #[test]
 fn c_15_a_key_of_another_brokers_policy_names_the_right_one() {
     let with = |native: &str| {
@@ -55,7 +57,7 @@ fn c_15_a_key_of_another_brokers_policy_names_the_right_one() {
     );
 }
 
-/// The complete output, without colours.
+/// Compares the complete error output, without colours, with a snapshot.
 #[test]
 fn mistakes_on_pubsub_are_shown() {
     let text = with_pubsub(

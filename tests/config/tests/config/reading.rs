@@ -1,4 +1,5 @@
-//! The meaning of valid configurations. These tests need several brokers, or a cloud broker.
+//! Tests that valid configurations are read correctly. These tests are here rather than in
+//! `host/config` because they need several brokers, or a cloud broker.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -79,7 +80,8 @@ fn a_handler_inherits_its_tenants_limits() {
     assert_eq!(handler.grants.config["api.key"], Setting::Secret(Secret::Env("API_KEY".into())));
 }
 
-/// C-15: `dead_letter` doesn't create a native policy.
+/// Also checks that `dead_letter` alone doesn't give the queue a *native* policy, which is the
+/// broker's own dead-letter policy (C-15).
 #[test]
 fn every_key_of_a_subscription_is_read() {
     let text = with_sqs(
@@ -157,7 +159,8 @@ fn the_examples_are_valid() {
     }
 }
 
-/// Embedded queues are always created. For the others, the broker's section decides.
+/// The host always creates embedded queues. For other queues, `provision` in the broker's section
+/// decides.
 #[test]
 fn a_destination_uses_the_provision_setting_of_its_broker() {
     let provisions = |section: &str| {

@@ -1,4 +1,5 @@
-//! No text makes the parser panic, and every error can be shown.
+//! Property tests for the configuration parser: no text makes it panic, and every error can be
+//! shown.
 
 use proptest::prelude::*;
 
@@ -13,7 +14,8 @@ fn parse_and_render(text: &str) {
     }
 }
 
-/// Parts of configurations. Many of their combinations are valid TOML.
+/// Generates fragments of configurations: keys, punctuation and values. Many of their combinations
+/// are valid TOML.
 fn token() -> impl Strategy<Value = String> {
     let names: Vec<String> = KEYS
         .iter()

@@ -1,4 +1,5 @@
-//! RocketMQ with keys that belong to another broker.
+//! Tests the errors and leases of a RocketMQ configuration. A prefix such as `c_15_` names a rule
+//! in `docs/how-it-works/rules.md`.
 
 use pumphouse_config::Code;
 
@@ -8,12 +9,13 @@ use crate::common::{
 
 const DEAD: &str = "dead_letter = { rocketmq.topic = \"orders-dead\" }\n";
 
-/// A valid subscription with a destination.
+/// A valid subscription with a destination. `more` adds keys to its source.
 fn valid_source(more: &str) -> String {
     with_rocketmq(&format!("topic = \"orders\", group = \"orders-work\"{more}"), DEAD)
 }
 
-/// C-15: the error says why.
+/// RocketMQ doesn't apply a delivery limit itself, so the key `native` is refused. The error must
+/// say why (C-15).
 #[test]
 fn c_15_there_is_no_native_policy_on_rocketmq() {
     for native in ["{}", "{ max_receive_count = 5 }", "{ max_delivery_attempts = 5 }"] {
@@ -27,7 +29,7 @@ fn c_15_there_is_no_native_policy_on_rocketmq() {
     }
 }
 
-/// The complete output, without colours.
+/// Compares the complete error output, without colours, with a snapshot.
 #[test]
 fn mistakes_on_rocketmq_are_shown() {
     let many = with_rocketmq(
@@ -48,8 +50,10 @@ fn b_8_only_a_lease_that_cannot_be_extended_covers_the_calls_after_a_failure() {
         config.subscriptions[0].lease(&config.handlers).length().as_secs()
     };
     let batch = "batch = { size = 32, wait = '1s' }\n";
+    // A lease that can be extended is only the call's deadline, plus a margin.
     assert_eq!(lease(&with_subscription(batch)), 30 + 10);
-    // Sixteen calls at a time need eight turns for four batches.
+    // RocketMQ's lease must also cover the wait for the batch, and the case that four batches of 32
+    // fail. Their messages then run alone, sixteen at a time, which takes eight more deadlines.
     assert_eq!(lease(&(valid_source("") + batch)), 1 + 30 + 8 * 30 + 10);
 
     let slow = "batch.size = 1000\n[tenants.acme.limits]\ndeadline = '1h'";

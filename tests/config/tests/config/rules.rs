@@ -1,5 +1,8 @@
-//! Rules for a whole configuration: S-1, S-2, F-1 to F-7, and leases. These tests need several
-//! brokers, or a cloud broker.
+//! Tests the rules for a whole configuration: guarantees, delays, leases and warnings. Codes such
+//! as S-1, and prefixes such as `s_1_`, name rules in `docs/how-it-works/rules.md`.
+//!
+//! These tests are here rather than in `host/config` because they need several brokers, or a cloud
+//! broker.
 
 use pumphouse_config::Code;
 use pumphouse_contract::Rule;
@@ -42,7 +45,8 @@ fn s_1_a_queue_in_memory_gives_no_guarantee() {
     assert_eq!(in_memory(with_sqs("queue = \"q\"", declared)), []);
 }
 
-/// S-2: SQS counts a delay from the receive, so the handler's deadline shortens the maximum.
+/// SQS allows a delay of 12 hours, counted from the receive. So the handler's deadline of 30 s
+/// comes off the maximum (S-2).
 #[test]
 fn s_2_a_delay_above_the_brokers_maximum_is_refused() {
     let retry = |max: &str| {
@@ -55,7 +59,7 @@ fn s_2_a_delay_above_the_brokers_maximum_is_refused() {
     assert_eq!(errors(&with_subscription("retry.max_backoff = \"7d\"\n")), []);
 }
 
-/// The error is shown at the deadline.
+/// The lease follows from the handler's deadline, so the error points at the key `deadline`.
 #[test]
 fn a_lease_longer_than_the_brokers_is_refused() {
     let with = |limits: &str, deadline: &str| {
@@ -127,7 +131,7 @@ fn rejected_messages_cannot_loop() {
     assert_eq!(errors(&with_handler(&other_account)), []);
 }
 
-/// F-1 to F-7: each warning is shown at the key that causes it.
+/// Each warning is shown at the key that causes it (F-1 to F-7).
 #[test]
 fn a_finding_is_shown_at_its_key() {
     let rule = Code::Rule;

@@ -1,4 +1,4 @@
-//! What `host.store` means for a configuration.
+//! Tests the checks that apply if several hosts share a store (`host.store`).
 
 use pumphouse_config::Code;
 

@@ -1,4 +1,4 @@
-//! Subscriptions that would get or skip each other's messages.
+//! Tests that the host reports subscriptions that would get or skip each other's messages.
 
 use pumphouse_config::Code;
 use pumphouse_contract::Severity;
@@ -9,8 +9,9 @@ const ACCEPTED: Option<Severity> = None;
 const WARNING: Option<Severity> = Some(Severity::Warning);
 const ERROR: Option<Severity> = Some(Severity::Error);
 
-/// What `check` says about a subscription of `acme/a` with the `first` keys, and one of `handler`
-/// with the `second`.
+/// Checks a configuration with two subscriptions, and returns the severity of the worst report
+/// about sharing. `None` if there is none. One subscription has the handler `acme/a` and the keys
+/// `first`. The other has `handler` and the keys `second`.
 fn verdict(first: &str, handler: &str, second: &str) -> Option<Severity> {
     verdict_with("", first, handler, second)
 }
@@ -67,7 +68,8 @@ fn two_groups_cannot_have_one_retry_topic() {
     ] {
         assert_eq!(verdict(&first, "globex/a", &second), expected, "{second}");
     }
-    // The namespace stands between the two names.
+    // A retry topic is named `%RETRY%GROUP_TOPIC`, which is why these names can collide. A
+    // namespace is put in front of the topic too, so it separates the two names.
     let (namespace, second) = ("rocketmq.namespace = \"shop\"", rocketmq("x", "g_eu", ""));
     assert_eq!(verdict_with(namespace, &first, "globex/a", &second), ACCEPTED);
 }

@@ -1,4 +1,6 @@
-//! The states of a message's bindings (C-20).
+//! Tests how the stores track the progress of a message that has several handlers. For each
+//! handler, a *binding state* says whether it is done with the message, or when it is due again
+//! (C-20). A *scope* identifies the subscription.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -62,7 +64,7 @@ async fn c_20_the_last_delay_counts_down_and_never_replaces_done(hosts: Hosts) {
     let Hosts { a, b, .. } = &hosts;
     let key = message(1);
     let billing = async || load(b, &key).await.remove(BILLING).unwrap();
-    // These saves share a statement or a transaction.
+    // Saves two states concurrently, so that the store writes them in one statement or transaction.
     let save_all = |states: [_; 2]| join_all(states.map(|state| save(a, &key, BILLING, state)));
 
     save(a, &key, BILLING, DueIn(Duration::MAX)).await;
@@ -77,7 +79,7 @@ async fn c_20_the_last_delay_counts_down_and_never_replaces_done(hosts: Hosts) {
     assert_eq!(billing().await, Done);
 }
 
-/// The hosts use opposite orders, which could deadlock them.
+/// The hosts write the same messages in opposite orders, which could deadlock them.
 async fn c_20_competing_hosts_save_and_forget_the_same_messages(hosts: Hosts) {
     let Hosts { a, b, .. } = &hosts;
     let forward = Vec::from_iter((0..1_000).map(message));

@@ -1,3 +1,6 @@
+//! Helpers for the tests of the stores. A *key* identifies a message in the store. A host locks the
+//! key while it handles the message, and can then *mark* the key as handled.
+
 use std::any::Any;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
@@ -11,7 +14,8 @@ use tokio::sync::Mutex;
 
 pub(crate) const HOUR: Duration = Duration::from_hours(1);
 
-/// Two hosts on one store. Only one process can use SQLite, so there they are two tasks.
+/// Two hosts' connections to one store. Only one process can use an SQLite store, so on SQLite both
+/// are clones of the same handle.
 pub(crate) struct Hosts {
     pub(crate) a: Store,
     pub(crate) b: Store,
@@ -32,7 +36,8 @@ impl Hosts {
     }
 }
 
-/// A server for tests that don't disturb it. It stops with the last of them.
+/// Returns the server that tests share if they don't crash or freeze it. It stops when the last of
+/// those tests ends.
 pub(crate) async fn shared_server() -> Arc<Postgres> {
     static SERVER: Mutex<Weak<Postgres>> = Mutex::const_new(Weak::new());
     let mut running = SERVER.lock().await;
@@ -44,7 +49,7 @@ pub(crate) async fn shared_server() -> Arc<Postgres> {
     server
 }
 
-/// Returns when the store works.
+/// Opens the store in PostgreSQL, and waits until it works.
 pub(crate) async fn open(url: &str) -> Store {
     let store = try_open(url).await.unwrap();
     eventually("the store works", async || store.keys.check().await.ok()).await;
@@ -60,11 +65,12 @@ pub(crate) fn key(name: impl Into<String>) -> Key {
     Key { kind: KeyKind::Deduplication, scope: "acme/orders/acme/orders".into(), name: name.into() }
 }
 
+/// The key under which hosts count a message's calls that a crash has interrupted.
 pub(crate) fn suspect(name: &str) -> Key {
     Key { kind: KeyKind::Suspect, ..key(name) }
 }
 
-/// Waits until the key is free. Returns `None` if it is marked.
+/// Waits until the key is free, and locks it. Returns `None` if the key is marked as handled.
 pub(crate) async fn wait_for(store: &Store, key: &Key) -> Option<KeyLock> {
     let ask = async || match store.keys.lock(key).await.unwrap() {
         LockResult::Granted(lock) => Some(Some(lock)),
@@ -78,7 +84,8 @@ pub(crate) async fn lock(store: &Store, key: &Key) -> KeyLock {
     wait_for(store, key).await.unwrap_or_else(|| panic!("{key:?} is marked"))
 }
 
-/// A lock for writes to the index. No other job wants its destination.
+/// Returns a lock such as a redrive job holds, which every write to the index of dead letters
+/// needs. Each call locks a new destination, so it never has to wait.
 pub(crate) async fn job_lock(store: &Store) -> KeyLock {
     static NEXT: AtomicUsize = AtomicUsize::new(0);
     let name = NEXT.fetch_add(1, Ordering::Relaxed).to_string();

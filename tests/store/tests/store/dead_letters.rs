@@ -1,4 +1,9 @@
-//! The index of dead letters.
+//! Tests the index in which the stores keep track of dead letters.
+//!
+//! An *entry* is one dead letter's record. A host records an entry when it rejects a message, and a
+//! redrive *job* adds the entries that it reads from a *destination*, the dead-letter queue. Each
+//! tenant has a *share* of the index's space. A prefix such as `t_7_` names a rule in
+//! `docs/how-it-works/rules.md`.
 
 use futures_util::future::{join, join_all};
 use pumphouse_contract::copy::names::{HISTORY, RESERVED};
@@ -83,7 +88,7 @@ async fn has(index: &dyn Index, name: &str) -> bool {
 
 async fn a_rejection_is_visible_with_all_its_bytes(hosts: Hosts) {
     let Hosts { a, b, .. } = &hosts;
-    // Long, and too irregular to be compressed.
+    // A long text with awkward characters, too irregular for the database to compress.
     let odd = (1..3_000_u32).filter_map(|n| char::from_u32(n.wrapping_mul(2_654_435_761) >> 16));
     let odd = format!("\0'\\{}", String::from_iter(odd));
     let mut message = letter("acme", &odd, 1, &odd).message;
@@ -216,7 +221,8 @@ async fn a_page_can_have_only_one_destination(hosts: Hosts) {
     }
 }
 
-/// `a` to `d` wait. `e` is missing, `f` has a former destination, and the others are done.
+/// Adds eight entries. `a` to `d` are waiting, `e` is missing, `g` is resolved and `h` is removed.
+/// `f` belongs to a destination that is no longer configured.
 async fn add_examples(store: &Store) {
     let mut unacceptable = letter("beta", "d", 4, "no order 1 in shop 7");
     unacceptable.entry.reason = Some("unacceptable".into());
@@ -404,7 +410,7 @@ async fn a_destination_is_leased_until_it_is_released(hosts: Hosts) {
     }
 }
 
-/// `index` has room for 1,000,000 bytes.
+/// The caller must pass an `index` that has room for 1,000,000 bytes.
 async fn assert_a_tenant_can_fill_only_its_own_share(index: &dyn Index, lock: &KeyLock) {
     let large = |tenant, number| with_body(tenant, number, 90_000);
     let has_room = async |letter: DeadLetter| {
@@ -415,7 +421,8 @@ async fn assert_a_tenant_can_fill_only_its_own_share(index: &dyn Index, lock: &K
         assert_eq!(has_room(large("greedy", number)).await, number < 5, "{number}");
     }
 
-    // A job adds all that it reads, but not at the expense of others.
+    // A job may add everything that it reads, even beyond the tenant's share. That must not take
+    // space from other tenants.
     let letters = (0..20).map(|number| large("greedy", number)).collect();
     let entries = index.add(lock, None, letters).await.unwrap();
     assert!(has(index, "greedy-19").await);
@@ -498,7 +505,8 @@ async fn rejections_during_an_outage_are_indexed_afterwards_and_no_tenant_displa
     let index = open(&url).await.dead_letters;
     server.crash();
 
-    // The queue has room for two of the large ones.
+    // During the outage, rejections wait in a queue in memory. It has room for two of these large
+    // ones.
     let large = (0..6).map(|number| with_body("greedy", number, 6_656 << 10));
     for letter in large.chain([with_body("modest", 0, 5 << 20)]) {
         index.record(letter).await;

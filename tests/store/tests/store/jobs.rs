@@ -1,4 +1,5 @@
-//! Dead-letter jobs on two hosts that share a store and a destination.
+//! Tests *jobs*, which redrive, discard or scan dead letters, on two hosts that share a store and a
+//! dead-letter destination.
 //!
 //! The destination opens only when a test allows it. Until then, a job holds its lock and removes
 //! nothing, so the test can act in the middle of the job.
@@ -25,7 +26,8 @@ const MINUTE: Duration = Duration::from_mins(1);
 /// A configuration with the destination `dead`.
 struct OneDestination {
     broker: EmbeddedQueues,
-    /// Each job that opens the destination subscribes, and waits until this is true.
+    /// Whether jobs may open the destination. A job waits for this on a receiver, so the number of
+    /// receivers shows that a job has got that far.
     is_open: watch::Sender<bool>,
 }
 
@@ -82,7 +84,7 @@ struct Fixture {
 }
 
 impl Fixture {
-    /// The destination has three dead letters.
+    /// Starts the hosts, with three dead letters in the destination.
     async fn start() -> Self {
         let clock = Arc::new(SystemClock::new());
         let broker = EmbeddedQueues::memory(clock.clone());
@@ -152,7 +154,8 @@ async fn finish(host: &DeadLetterService, job: &str) -> JobStatus {
     status
 }
 
-/// An unfinished job with the results from `first` to `next`.
+/// The status of an unfinished job, with the results numbered from `first` up to but excluding
+/// `next`.
 fn progress(first: usize, next: usize) -> JobStatus {
     let report = |n: usize| DeadLetterReport {
         id: n.to_string(),
@@ -198,12 +201,14 @@ async fn another_host_can_cancel_a_job() {
 #[tokio::test]
 async fn the_store_keeps_no_job_that_its_host_has_refused_or_forgotten() {
     let hosts = Fixture::start().await;
+    // A host runs at most 16 jobs, so it refuses the last one.
     for _ in 0..17 {
         hosts.a.start(request(Operation::Discard)).await.unwrap();
     }
     assert_eq!(hosts.b.running_jobs().await.unwrap().len(), 16);
 
-    // These scans end without reading the destination.
+    // A host remembers only 100 finished jobs. These scans finish immediately, because they don't
+    // read the destination.
     let filter = Filter { missing: true, ..Filter::default() };
     let scan = JobRequest { filter, ..request(Operation::Scan) };
     let mut scans = Vec::new();
@@ -268,7 +273,7 @@ async fn a_job_ends_with_its_host_and_takes_no_results_if_the_host_returns() {
 async fn a_host_stops_a_job_that_has_ended_for_the_others() {
     let hosts = Fixture::start().await;
     let _first = hosts.begin_discard().await;
-    // It waits for the first one, so it can't end by itself.
+    // This job waits for the first one's lock, so it keeps running until its host stops it.
     let job = start(&hosts.b, Operation::Discard).await;
     let freeze =
         format!("UPDATE pumphouse.jobs SET saved_at = now() - interval '11 s' WHERE id = '{job}'");
@@ -310,7 +315,7 @@ async fn old_jobs_are_unknown_and_are_deleted_with_their_results() {
     }
 
     eventually("only the new job is left", async || {
-        // Each host purges when it starts.
+        // Starts another host, because each host deletes old jobs when it starts.
         let _host = open(&hosts.url).await;
         (hosts.count("pumphouse.jobs").await == 1).then_some(())
     })

@@ -1,4 +1,8 @@
-//! Locks, marks (S-5) and unfinished calls (C-17).
+//! Tests the keys in the stores. A *key* identifies a message, and a host locks it while it handles
+//! that message. It then commits a *mark*, which says that the message was handled (S-5), or the
+//! number of calls that a crash has interrupted (C-17).
+//!
+//! A prefix such as `s_5_` names a rule in `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 
@@ -47,7 +51,7 @@ async fn an_ended_lock_commits_nothing(hosts: Hosts) {
     }
 }
 
-/// Concurrent requests share a statement.
+/// Sends the commits concurrently, so that the store writes them in one statement.
 async fn renewals_succeed_until_the_lock_ends(hosts: Hosts) {
     let held = lock(&hosts.a, &key("m")).await;
     let commit = async |change| hosts.a.keys.commit(&held, change).await.unwrap();
@@ -96,7 +100,8 @@ async fn s_5_a_message_is_a_duplicate_until_its_mark_expires(hosts: Hosts) {
     assert!(is_handled(b, &key("long")).await);
 }
 
-/// The hosts ask in opposite orders, which would deadlock without an order of locks.
+/// The hosts lock the keys in opposite orders. They would deadlock if the store didn't take its row
+/// locks in a fixed order.
 async fn s_5_of_many_duplicates_on_two_hosts_one_is_handled(hosts: Hosts) {
     const KEYS: usize = 500;
     let handle = async |store: &Store, n: usize| {

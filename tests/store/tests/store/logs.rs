@@ -1,4 +1,4 @@
-//! The last log lines of each handler.
+//! Tests how the stores keep the last log lines of each handler.
 
 use std::ops::RangeInclusive;
 
@@ -18,7 +18,8 @@ pub(crate) async fn append(store: &Store, handlers: &[&str], lines: RangeInclusi
     store.logs.append(batch.collect()).await.unwrap();
 }
 
-/// The number and the text of each line.
+/// Returns the lines after the line number `after`. Each is a pair of its line number and its text,
+/// which in these tests is a number too.
 pub(crate) async fn read(store: &Store, handler: &str, after: u64) -> Vec<(u64, u64)> {
     let lines = store.logs.read(handler.into(), after).await.unwrap();
     lines.iter().map(|line| (line.number, line.text.parse().unwrap())).collect()

@@ -1,9 +1,10 @@
-//! What every store guarantees, tested on SQLite and on PostgreSQL with two competing hosts.
-//! `shared.rs` has what only PostgreSQL can do.
+//! Tests the guarantees of every store, on SQLite and on PostgreSQL, with two competing hosts.
+//! `shared.rs` tests the features that only the store in PostgreSQL has.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
-/// Runs each of these functions on both stores. The modules name the groups of `cargo xtask test`.
+/// Runs each of these functions on both stores. The tests go into the modules `quick` and
+/// `postgres`, whose names select them for those groups of `cargo xtask test`.
 macro_rules! on_every_store {
     ($($test:ident),+ $(,)?) => {
         mod quick {

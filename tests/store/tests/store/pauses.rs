@@ -1,4 +1,4 @@
-//! Pauses.
+//! Tests how the stores record that an operator or a tenant has paused a subscription.
 
 use pumphouse_contract::ports::Actor::{Operator, Tenant};
 use pumphouse_store::Store;
@@ -31,6 +31,8 @@ async fn a_pause_lasts_until_any_host_resumes(hosts: Hosts) {
 
 async fn only_the_operator_changes_the_operators_pause(hosts: Hosts) {
     let Hosts { a, b, .. } = &hosts;
+    // Each row has the requested state, who requests it, whether the store accepts that, and who
+    // owns the pause afterwards.
     for (is_paused, by, is_changed, owner) in [
         (true, Tenant, true, Some(Tenant)),
         (false, Tenant, true, None),

@@ -1,4 +1,5 @@
-//! The secrets that tenants set.
+//! Tests how the stores keep the secrets that tenants set. All secrets of a handler are one
+//! document, with a revision.
 
 use futures_util::future::join_all;
 use pumphouse_store::Store;

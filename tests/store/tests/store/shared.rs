@@ -1,4 +1,9 @@
-//! What only the store in PostgreSQL does: hosts, holds, expiry, schemas, TLS and outages.
+//! Tests the features that only the shared store in PostgreSQL has: the list of hosts, expiry,
+//! schema versions, TLS, outages, and *holds* (a handler's request that its subscription wait for a
+//! while).
+//!
+//! A *key* identifies a message. A host locks the key while it handles the message, and then
+//! commits a *mark*, which says that it was handled.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -17,7 +22,7 @@ use crate::common::{
     try_open,
 };
 
-/// An empty database, and the server that must keep running.
+/// Creates an empty database. Returns its URL, and the server, which runs only while it is kept.
 pub(crate) async fn database() -> (String, Arc<Postgres>) {
     let server = shared_server().await;
     (server.create_database().await.unwrap(), server)
@@ -32,8 +37,8 @@ async fn count(url: &str, rows: &str) -> i64 {
     client.query_one(&format!("SELECT count(*) FROM {rows}"), &[]).await.unwrap().get(0)
 }
 
-/// Waits until the number of rows is as expected. A new connection for each attempt would keep a
-/// core busy.
+/// Waits until the number of rows is as expected. Reuses one connection, because a new one for each
+/// attempt would keep a core busy.
 pub(crate) async fn wait_for_count(url: &str, rows: &str, is_expected: impl Fn(i64) -> bool) {
     let client = Postgres::connect(url).await.unwrap();
     let sql = format!("SELECT count(*) FROM {rows}");
@@ -120,7 +125,7 @@ async fn a_lost_pause_is_restored_unless_it_was_resumed_later() {
     assert!(!restore().await.unwrap() && !is_paused().await);
 }
 
-/// The host is "frozen" by moving its locks into the past.
+/// Simulates a frozen host by moving the expiry of its locks into the past.
 #[tokio::test]
 async fn an_expired_lock_commits_nothing_and_is_never_renewed() {
     let (url, _server) = database().await;
@@ -128,7 +133,8 @@ async fn an_expired_lock_commits_nothing_and_is_never_renewed() {
     let (mark, calls) = (lock(&frozen, &key("m")).await, lock(&frozen, &suspect("m")).await);
     execute(&url, "UPDATE pumphouse.keys SET expires_at = now() - interval '1 s'").await;
 
-    // Shows that the host has renewed its locks since.
+    // Takes another lock and waits until it is renewed. That shows that the host has also had a
+    // chance to renew the expired locks.
     let _valid = lock(&frozen, &key("valid")).await;
     execute(&url, "CREATE TABLE before AS SELECT max(expires_at) FROM pumphouse.keys").await;
     let renewed = "pumphouse.keys WHERE expires_at > (TABLE before) + interval '1 s'";
@@ -144,8 +150,8 @@ async fn an_expired_lock_commits_nothing_and_is_never_renewed() {
     assert!(is_busy(&frozen, &suspect("m")).await, "the old holder can't release it");
 }
 
-/// Each mark that is moved from SQLite has another lifetime. The rows show which transaction wrote
-/// them.
+/// When marks move from SQLite, each has a different remaining lifetime, and they must still be
+/// written together. `xmin` shows which transaction wrote a row.
 #[tokio::test]
 async fn marks_with_different_lifetimes_share_a_statement() {
     let (url, _server) = database().await;
@@ -162,7 +168,8 @@ async fn marks_with_different_lifetimes_share_a_statement() {
     assert_eq!((row.get::<_, i64>(0), row.get::<_, i64>(1)), (1, 20));
 }
 
-/// A job locks the row of its lock while it writes. Waiting for it would delay the whole batch.
+/// While a redrive job writes, it holds a row lock on its key. Requests for keys are batched, so
+/// waiting for that row would delay all the others too.
 #[tokio::test]
 async fn a_request_does_not_wait_for_a_lock_that_is_in_use() {
     let (url, _server) = database().await;
@@ -225,7 +232,8 @@ async fn a_failure_of_binding_states_is_a_failure_of_the_store() {
     assert!(!store.keys.has_failed());
 }
 
-/// `pg_restore` creates the indexes last. Without the primary key, every request would get the lock.
+/// This happens during `pg_restore`, which creates the indexes last. Without the primary key, every
+/// request would get the lock.
 #[tokio::test]
 async fn no_lock_is_granted_while_the_index_of_keys_is_missing() {
     let (url, _server) = database().await;
@@ -278,7 +286,7 @@ async fn a_plan_for_the_empty_table_reads_few_rows_of_a_large_one() {
     execute(&url, rows).await;
     use_tables(2).await;
 
-    // A connection reports its statistics before it ends.
+    // Closes the connections, because a connection may report its statistics only when it ends.
     drop(store);
     let connections =
         "pg_stat_activity WHERE datname = current_database() AND application_name = 'pumphouse'";
@@ -344,7 +352,7 @@ async fn tls_verifies_the_server() {
     assert!(count(&url, encrypted).await > 0);
 }
 
-/// The role may use one schema and nothing else.
+/// This also shows that the store's role needs no privileges beyond its own schema.
 #[tokio::test]
 async fn a_new_password_is_used_without_a_restart_and_never_shown() {
     let (url, _server) = database().await;

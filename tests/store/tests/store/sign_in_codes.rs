@@ -1,4 +1,5 @@
-//! Sign-in codes, which only PostgreSQL stores.
+//! Tests the one-time codes with which users sign in to the web UI. Only the store in PostgreSQL
+//! keeps them, so that any host can accept a code.
 
 use std::sync::Arc;
 

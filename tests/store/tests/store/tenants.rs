@@ -1,4 +1,4 @@
-//! What one tenant may store, and how it is suspended, reset and erased.
+//! Tests how much a tenant may keep in the stores, and how a tenant is suspended, reset and erased.
 
 use pumphouse_store::Store;
 use pumphouse_store::dead_letters::{MAX_RECORDED_BYTES, Stored};
@@ -37,7 +37,8 @@ async fn a_suspension_and_a_reset_do_not_replace_each_other(hosts: Hosts) {
     assert_ne!(record().await.reset_id, first.reset_id);
 }
 
-/// Uploads a component of 100 bytes for `acme`, whose limit is 800.
+/// Uploads a component of 100 bytes for the tenant `acme`, whose storage limit is 800 bytes. Every
+/// byte of the component is `byte`.
 async fn upload(
     store: &Store,
     handler: &str,
@@ -72,7 +73,8 @@ async fn a_tenant_that_keeps_uploading_stays_within_its_quota(hosts: Hosts) {
     let exceeded = ChangeError::QuotaExceeded { needed: 900, limit: 800 };
     assert_eq!(upload(b, "acme/fourth", 0, Deploy).await, Err(exceeded));
 
-    // A canary keeps the active version and the one before it, and the others make room.
+    // Starting a canary keeps the active version (5) and the one before it (4). The older version
+    // (3) is removed to make room.
     upload(b, ORDERS, 6, |digest, commit| StartCanary(digest, commit, PLAN)).await.unwrap();
     for (byte, size) in [(3, 0), (4, 100), (5, 100), (6, 100)] {
         assert_eq!(get(a, ORDERS, &Digest::of(&[byte; 100])).await.len(), size, "{byte}");

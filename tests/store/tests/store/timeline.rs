@@ -1,4 +1,5 @@
-//! The last hour of all hosts.
+//! Tests the *timeline*, in which the stores add up the figures of all hosts for each minute of the
+//! last hour.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +32,8 @@ fn handled(minute: i64, handled: u64) -> MinuteRow {
     row(minute, ORDERS, Figures { counts, ..Figures::default() })
 }
 
-/// The rows of [`ORDERS`] in the last two hours, as host 1 reads them.
+/// Returns the rows of [`ORDERS`] in the last two hours, as host 1 reads them. They omit host 1's
+/// own figures from the minute `unconfirmed_from` on, which it would add from its memory.
 async fn sum(store: &Store, unconfirmed_from: i64) -> Vec<MinuteRow> {
     let now = current_minute(store).await;
     let series = vec![ORDERS.to_owned()];

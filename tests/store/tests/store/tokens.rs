@@ -1,4 +1,4 @@
-//! Tokens.
+//! Tests how the stores keep the tokens with which tenants use the API.
 
 use std::time::UNIX_EPOCH;
 

@@ -1,4 +1,4 @@
-//! Going from one host to several.
+//! Tests the move from a single host's store in SQLite to a shared store in PostgreSQL.
 
 use futures_util::future::join_all;
 use pumphouse_contract::ports::Actor::Operator;

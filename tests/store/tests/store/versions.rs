@@ -1,4 +1,5 @@
-//! The histories and components of handlers.
+//! Tests how the stores keep a handler's components and its history of deployments, rollbacks and
+//! settings. A *canary* is a new version on trial, which gets a part of the messages.
 
 use futures_util::future::join_all;
 use pumphouse_contract::canary::CanaryPlan;
@@ -56,7 +57,7 @@ async fn change(store: &Store, change: HandlerChange) -> Result<HistoryEntry, Ch
     Ok(send(store, request(change)).await?.entries.pop().unwrap())
 }
 
-/// Returns the settings afterwards, such as `A=1 B=2`.
+/// Sets or removes a setting, and returns all settings afterwards, such as `A=1 B=2`.
 async fn set(store: &Store, name: &str, value: Option<&str>) -> String {
     send(store, request(Setting(name.into(), value.map(str::to_owned)))).await.unwrap();
     settings(store).await
@@ -75,7 +76,7 @@ pub(crate) async fn put(store: &Store, handler: &str, component: &[u8]) -> Diges
     digest
 }
 
-/// Empty if the store doesn't have it.
+/// Reads a component. The result is empty if the store doesn't have it.
 pub(crate) async fn get(store: &Store, handler: &str, digest: &Digest) -> Vec<u8> {
     let (mut component, mut index) = (Vec::new(), 0);
     while let Some(chunk) = store.versions.chunk(handler, digest, index).await.unwrap() {
@@ -110,7 +111,8 @@ async fn every_host_sees_deployments_and_rollbacks(hosts: Hosts) {
 
     assert_eq!(history.find("2"), Ok(two.clone()));
     assert_eq!(history.find(two.short()), Ok(two));
-    // The second one is how the digest of "one" begins.
+    // The digest of "one" begins with `7`, but one digit is too short to count as a digest's
+    // prefix.
     for unknown in ["", "7", "5"] {
         assert_eq!(history.find(unknown), Err(ChangeError::UnknownVersion(unknown.into())));
     }
@@ -172,7 +174,8 @@ async fn a_rollback_undoes_the_activation_of_a_canary_or_a_rolled_back_version(h
     change(a, StartCanary(bad.clone(), None, PLAN)).await.unwrap();
     let good = deploy(a, b"good").await;
 
-    // The first round activates a replaced canary, and the others a rolled-back version.
+    // A rollback can also activate a newer version. In the first round, `bad` is a canary that was
+    // replaced. In the other rounds, it is a version that was rolled back.
     for repetitions in [1, 1, 2] {
         let before = rolled_back_numbers(b).await;
         for _ in 0..repetitions {
@@ -354,7 +357,8 @@ async fn a_rollback_restores_the_settings_that_its_version_last_had(hosts: Hosts
     assert_eq!(settings(a).await, "NEW=1 OLD=1");
     assert_eq!(entry.restored_settings, ["LATER", "OLD"]);
 
-    // Undoing the rollback also undoes that, but an upload gets the current settings.
+    // Going back to `two` also restores the settings that `two` had. In contrast, a deployment
+    // keeps the current settings.
     change(b, Rollback(two)).await.unwrap();
     assert_eq!(settings(a).await, "LATER=1 NEW=1");
     deploy(a, b"one").await;
@@ -382,7 +386,8 @@ async fn a_changed_setting_is_no_version_and_ends_no_canary(hosts: Hosts) {
     let late = b.versions.change(ORDERS, before.desired.revision, &request(PromoteCanary)).await;
     assert_eq!(late, Err(ChangeError::Conflict));
 
-    // The active version has run with the setting, so ending the canary keeps it.
+    // The active version has already run with this setting, so the rollback that ends the canary
+    // keeps the setting.
     change(b, Rollback(one)).await.unwrap();
     assert_eq!(settings(a).await, "COUNT=59");
 }

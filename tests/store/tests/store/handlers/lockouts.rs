@@ -1,4 +1,5 @@
-//! A handler that changes its role's password, so that the host can't log in.
+//! Tests a handler that changes the password of its database role, so that the host can't log in.
+//! The host then can't open a second connection to end a statement that runs forever.
 
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
@@ -25,7 +26,8 @@ async fn a_statement_that_the_host_cannot_end_is_reported_until_it_ends() {
         () = role.wait_for_event("PgSleep") => {}
     }
 
-    // The first check already waits for the connection when the host gives up.
+    // Checks twice. The first check is already waiting for the pool's connection when the host
+    // gives up on ending the statement, and the second starts afterwards.
     let advice = format!("SELECT pg_terminate_backend({process})");
     for _ in 0..2 {
         let error = eventually("the report", async || pool.check(false).await.err()).await;
@@ -33,7 +35,7 @@ async fn a_statement_that_the_host_cannot_end_is_reported_until_it_ends() {
     }
     assert_eq!(pool.runaway_statement(), Some(RunawayStatement { process }));
 
-    // A reload replaces the pool.
+    // A reload replaces the pool. The new pool must still report the statement.
     drop((call, pool));
     let pool = host.open(grant("acme/ledger", &role.url));
     assert_eq!(pool.runaway_statement(), Some(RunawayStatement { process }));

@@ -1,4 +1,5 @@
-//! T-8: the handler begins and ends its own transactions.
+//! Tests `transactions = "manual"`, with which a handler begins and ends its own transactions. The
+//! prefix `t_8_` names that rule in `docs/how-it-works/rules.md` (T-8).
 
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use super::{Call, Role, grant, mark};
 
 const INSERT: &str = "INSERT INTO t VALUES (1)";
 
-/// A role with the table `t`, and its pool with one connection.
+/// Creates a database role with the table `t`, and a pool with one connection for that role.
 async fn set_up() -> (Role, Arc<dyn Database>) {
     let role = Role::new().await;
     role.admin("CREATE TABLE @role.t (n int); ALTER TABLE @role.t OWNER TO @role").await;
@@ -26,7 +27,8 @@ async fn t_8_a_commit_is_visible_during_the_call_and_outlasts_it() {
     let (role, pool) = set_up().await;
     let call = Call::begin(&pool).await;
 
-    // The statement, its value or error, the status after it, and the rows that others see.
+    // Each row has a statement, its value or error code, the transaction's status afterwards, and
+    // the number of rows that other connections then see.
     for (statement, value, status, rows) in [
         (INSERT, "", Idle, 1),
         ("SELECT 1 / 0", "22012", Idle, 1),
@@ -90,13 +92,15 @@ async fn t_8_only_an_outage_repeats_the_call() {
     assert_eq!(call.0.interruption(), None);
     drop(call);
 
-    // A prepared statement would be stale after the first round.
+    // Changes the table between two runs of a query. If the host kept the query as a prepared
+    // statement, the second run would fail.
     for column in ["a", "b"] {
         Call::begin(&pool).await.query("SELECT * FROM t WHERE n = $1", &["1"]).await.unwrap();
         role.admin(&format!("ALTER TABLE @role.t ADD {column} int")).await;
     }
 
-    // A new connection would commit the rest of the transaction in pieces.
+    // After losing its connection, the call must not get a new one. Outside the lost transaction,
+    // each remaining statement would commit separately.
     let call = Call::begin(&pool).await;
     call.run("BEGIN").await;
     assert_eq!(call.value("SELECT pg_terminate_backend(pg_backend_pid())").await, "08006");

@@ -1,4 +1,8 @@
-//! The table `pumphouse_marks`.
+//! Tests the table `pumphouse_marks` in a handler's database.
+//!
+//! A *mark* is a row that records that a message was handled. It commits together with the
+//! handler's changes, and keeps the messages that the call has published. Its *scope* is
+//! `tenant/subscription/handler`. A *role* is a PostgreSQL user.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +16,8 @@ use pumphouse_sql::databases;
 use super::{Call, Role, mark, open};
 use crate::common::HOUR;
 
-/// `None` if the mark is new.
+/// Begins a call with this mark. If the mark already exists, returns the outgoing messages that it
+/// keeps. `None` if the mark is new.
 async fn messages(pool: &Arc<dyn Database>, mark: Mark) -> Option<Bytes> {
     match pool.begin(Some(mark)).await.unwrap() {
         Begun::Open(_) => None,
@@ -103,13 +108,15 @@ async fn expired_marks_are_removed_unless_they_were_found_again() {
     .await;
     assert_eq!(messages(&pool, mark("7")).await, Some(Bytes::new()));
 
-    // A short life shortens the delay before the removal.
+    // A commit schedules the removal of old marks. With a `ttl` of zero, that removal comes
+    // soonest.
     let short = Mark { ttl: Duration::ZERO, ..mark("short") };
     Call::with_mark(&pool, short).await.commit().await.unwrap();
     let others = "@role.pumphouse_marks WHERE key NOT IN ('7', 'short', 'paused', 'recent')";
     role.wait_for_no_rows(others).await;
 
-    // Another subscription may still need its marks, because it hasn't committed anything.
+    // The paused subscription keeps its expired mark, because it hasn't committed since and may
+    // still need it. The mark `recent` stays because it expired less than an hour ago.
     assert_eq!(role.count("@role.pumphouse_marks WHERE key = 'paused'").await, 1);
     assert_eq!(role.count("@role.pumphouse_marks WHERE key = 'recent'").await, 1);
 
@@ -161,7 +168,9 @@ async fn the_error_has_the_sql_that_an_administrator_must_run() {
     role.admin("DROP SCHEMA @role; REVOKE CREATE ON SCHEMA public FROM PUBLIC").await;
     pool.check(false).await.unwrap();
 
-    // The last is another tenant's table, whose triggers would run with this role.
+    // Each step damages the table, and then runs the SQL from the error. In the last step, the
+    // table belongs to another tenant. The host must not use it, because its triggers would run
+    // with this role's rights.
     let foreign = format!(
         "ALTER TABLE pumphouse_marks OWNER TO {}; COMMENT ON TABLE pumphouse_marks IS 'other/ledger'",
         other.name
@@ -201,7 +210,8 @@ async fn an_expired_mark_stops_only_its_own_message() {
         assert!(matches!(found, Ok(Begun::Handled(it)) if it.id.0 == id && it.messages == sent));
         assert_eq!(messages(&b, of(1)).await.unwrap(), "first");
 
-        // Neither the duplicate nor a redelivery extends the mark.
+        // Lets the mark's hour pass. It must then be expired for the next round, because neither
+        // the duplicate nor a redelivery has extended it.
         role.admin("UPDATE @role.pumphouse_marks SET expires_at = expires_at - interval '1 hour'")
             .await;
         assert_eq!(messages(&b, of(id)).await.unwrap(), sent);
@@ -216,7 +226,8 @@ async fn a_handler_with_a_new_role_uses_its_old_table_or_is_refused() {
         open(&*databases(None), first_name, &old.url, 1).check(true).await.unwrap();
         Call::with_mark(&old.pool(1), mark("a")).await.commit().await.unwrap();
 
-        // Another handler gets a separate table, which doesn't hide the old one either.
+        // The new role can't use the old table, so the handler is refused. That must stay so after
+        // another handler has created a second table with the new role.
         let new = Role::in_database(&old.admin_url).await;
         let error = new.pool(1).check(true).await.unwrap_err();
         open(&*databases(None), "acme/other", &new.url, 1).check(true).await.unwrap();

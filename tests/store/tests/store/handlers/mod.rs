@@ -1,4 +1,5 @@
-//! The databases of handlers, which are hostile.
+//! Tests the PostgreSQL databases that handlers use with `grants.database`. The tests assume that a
+//! handler is hostile. This file has their helpers.
 
 mod lockouts;
 mod manual;
@@ -24,13 +25,14 @@ use crate::common::HOUR;
 use crate::shared::{database, execute, wait_for_count};
 
 const PASSWORD: &str = "sesame";
-/// Never ends, and ignores cancellation. The server signals a cancellation twice, and the second
-/// signal can arrive outside the inner block.
+/// A statement that never ends, and ignores cancellation. It has two nested exception blocks,
+/// because the server signals a cancellation twice, and the second signal can arrive outside the
+/// inner block.
 const STUBBORN: &str = "DO $$BEGIN LOOP BEGIN LOOP
     BEGIN PERFORM pg_sleep(600); EXCEPTION WHEN query_canceled THEN NULL; END;
 END LOOP; EXCEPTION WHEN query_canceled THEN NULL; END; END LOOP; END$$";
 
-/// A new role with its own schema, in a database that it doesn't own.
+/// A new PostgreSQL role with its own schema, in a database that it doesn't own.
 struct Role {
     name: String,
     url: String,
@@ -53,7 +55,7 @@ impl Role {
         role
     }
 
-    /// Replaces `@role` and `@database`.
+    /// Replaces `@role` and `@database` in the SQL with the real names.
     fn expand(&self, sql: &str) -> String {
         let database = format!("\"{}\"", self.admin_url.rsplit('/').next().unwrap());
         sql.replace("@role", &self.name).replace("@database", &database)
@@ -69,7 +71,7 @@ impl Role {
         client.query_one(&sql, &[]).await.unwrap().get(0)
     }
 
-    /// Waits until one of the role's backends has this wait event.
+    /// Waits until one of the role's sessions has this `wait_event` in `pg_stat_activity`.
     async fn wait_for_event(&self, event: &str) {
         let rows = format!("pg_stat_activity WHERE usename = '@role' AND wait_event = '{event}'");
         wait_for_count(&self.admin_url, &self.expand(&rows), |found| found > 0).await;
@@ -79,7 +81,7 @@ impl Role {
         wait_for_count(&self.admin_url, &self.expand(rows), |found| found == 0).await;
     }
 
-    /// A pool on a new host.
+    /// Opens a connection pool for the handler `acme/ledger`, as a newly started host would.
     fn pool(&self, max_connections: usize) -> Arc<dyn Database> {
         open(&*databases(None), "acme/ledger", &self.url, max_connections)
     }
@@ -99,7 +101,8 @@ fn open(
     host.open(DatabaseGrant { max_connections, ..grant(handler, url) })
 }
 
-/// Allows the store's server, because most tests have only one server.
+/// A grant with one connection. It sets `allow_store_server`, because in most tests the handler's
+/// database and the host's store are on the same server.
 fn grant(handler: &str, url: &str) -> DatabaseGrant {
     DatabaseGrant {
         handler: handler.to_owned(),
@@ -157,7 +160,8 @@ impl Call {
         self.query(text, &[]).await.unwrap_or_else(|error| panic!("{text}: {error}"))
     }
 
-    /// The first value, or the error's code.
+    /// Runs a statement, and returns its first value. If it fails, returns the error's SQLSTATE
+    /// code instead.
     async fn value(&self, text: &str) -> String {
         match self.query(text, &[]).await {
             Ok(result) => result.rows.concat().into_iter().flatten().next().unwrap_or_default(),

@@ -1,4 +1,5 @@
-//! A server that is away, silent or read-only, and a handler that only pretends so.
+//! Tests what counts as an outage of a handler's database: a server that is down, silent or
+//! read-only does, but an error that the handler fakes doesn't.
 
 use pumphouse_contract::ports::{
     CommitError, DatabaseGrant, Interruption, LockWait, TransactionMode,
@@ -66,7 +67,7 @@ async fn a_former_primary_gets_no_calls_although_it_keeps_its_connections() {
         old.batch_execute(&new.expand(statement)).await.unwrap();
     }
 
-    // The shared server stands for the standby.
+    // The shared server plays the standby, so it starts out read-only.
     new.admin("ALTER ROLE @role SET default_transaction_read_only = on").await;
     let url = new.url.replace('@', &format!("@{},", old_server.address()));
     let pools = [TransactionMode::PerCall, TransactionMode::Manual].map(|transactions| {
@@ -82,7 +83,8 @@ async fn a_former_primary_gets_no_calls_although_it_keeps_its_connections() {
         eventually("the fence", async || (call.value(fence).await == "on").then_some(())).await;
     }
 
-    // After a `SET`, a refused write would count as the handler's fault.
+    // New calls must go straight to the new primary. Each runs `SET` first: the host then blames a
+    // refused write on the handler, so it can't recover by noticing the failover late.
     for (pool, table) in pools.iter().zip(["a", "b"]) {
         let call = Call::begin(pool).await;
         call.run("SET lock_timeout = '1min'").await;
@@ -131,6 +133,7 @@ async fn a_wait_for_a_lock_names_its_holder_and_differs_from_a_slow_statement() 
         () = eventually("the waits", async || is_noticed().then_some(())) => {}
     }
 
-    // A deadline abandons the statements in the same way.
+    // The `select!` has dropped the running statements, as a call's deadline would. The waits must
+    // still be reported.
     assert_eq!(waits(), [None, wait, wait]);
 }

@@ -1,4 +1,5 @@
-//! Which roles a handler may use.
+//! Tests which PostgreSQL roles the host lets a handler use. It refuses a role that could reach the
+//! server's files, the host's store or other tenants' data.
 
 use pumphouse_contract::ports::DatabaseGrant;
 use pumphouse_sql::databases;
@@ -7,7 +8,8 @@ use pumphouse_test_brokers::Postgres;
 use super::{Call, PASSWORD, Role, grant, open, read_url, through_proxy};
 use crate::common::eventually;
 
-/// Lets the role's own functions answer the host's questions.
+/// Tries to fool the host's checks: the role's own `pg_has_role` comes first in its search path,
+/// and always says no.
 const DISGUISE: &str = "
     CREATE FUNCTION @role.pg_has_role(name, oid, text) RETURNS boolean RETURN false;
     ALTER ROLE @role SET search_path = @role, pg_catalog; ALTER ROLE @role NOINHERIT";
@@ -30,7 +32,8 @@ async fn a_role_that_reaches_the_server_or_the_store_is_refused() {
         |of| (format!("ALTER {of} OWNER TO @role"), format!("ALTER {of} OWNER TO postgres"));
     let create = |what| (format!("CREATE {what}"), format!("DROP {what}"));
 
-    // How to give and take a privilege, and the reason.
+    // Each row has the SQL that gives and takes a dangerous privilege, and the text expected in the
+    // refusal.
     let mut dangers = vec![
         (attribute("SUPERUSER"), "it is a superuser"),
         (attribute("CREATEROLE"), "CREATEROLE"),
@@ -119,7 +122,8 @@ async fn the_server_of_the_store_is_refused_at_any_address_unless_it_is_allowed(
         check(store_url, url, true).await.unwrap();
     }
 
-    // Both servers have the store's role, `postgres`.
+    // A store on a different server is no obstacle, even though both servers have the store's role,
+    // `postgres`.
     let other = Postgres::start().await.unwrap();
     check(&other.create_database().await.unwrap(), &role.url, false).await.unwrap();
     check("postgres://elsewhere@127.0.0.1:1/elsewhere", &role.url, false).await.unwrap();

@@ -1,4 +1,5 @@
-//! Nothing of one call reaches the next: no state, and no running statement.
+//! Tests that a handler's call leaves nothing on its database connection for the next call: no
+//! session state, and no running statement.
 
 use bytes::Bytes;
 use pumphouse_contract::ports::Begun;
@@ -25,7 +26,8 @@ async fn no_state_reaches_the_next_call() {
     let set_role = role.expand("SET ROLE @role_other");
     let prepared = "SELECT count(*) FROM pg_prepared_statements WHERE from_sql";
 
-    // The attack, what shows it, and whether the connection is kept.
+    // Each row has a statement that leaves state behind, a query that would reveal that state, and
+    // whether the host reuses the connection afterwards.
     let attacks = [
         ("SET search_path = pg_temp", "SHOW search_path", true),
         ("SET client_encoding = LATIN1", "SELECT length('ä')", true),
@@ -154,7 +156,8 @@ async fn a_connection_is_free_only_when_its_statement_has_ended() {
     }
 }
 
-/// The limit is twice the deadline, plus ten seconds.
+/// The server's limit for an idle transaction is twice the call's deadline of a minute, plus ten
+/// seconds.
 #[tokio::test]
 async fn the_server_ends_the_transaction_of_a_frozen_host() {
     let role = Role::new().await;

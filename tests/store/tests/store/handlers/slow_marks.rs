@@ -1,4 +1,6 @@
-//! The time limit for the host's statements on `pumphouse_marks`.
+//! Tests the time limit for the host's statements on `pumphouse_marks`, the table in a handler's
+//! database that records which messages were handled. A handler can slow those statements down with
+//! a trigger.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +13,7 @@ use super::{Call, Role, grant, mark};
 
 const DEADLINE: Duration = Duration::from_secs(10);
 
-/// The cases run concurrently, because each waits for the deadline.
+/// The three parts run concurrently to save time, because each waits for the deadline.
 #[tokio::test]
 async fn the_deadline_ends_a_trigger_but_not_the_wait_for_a_duplicate() {
     tokio::join!(trigger_on_insert(), trigger_on_delete(), wait_for_duplicate());
@@ -71,7 +73,8 @@ async fn pool_with_slow_trigger(role: &Role, event: &str) -> Arc<dyn Database> {
     pool
 }
 
-/// Waits until a statement has this wait event, and then until its process is gone.
+/// Waits until one of the role's statements has this `wait_event`. Then waits until its server
+/// process is gone, which should happen at the deadline.
 async fn expect_statement_to_end(role: &Role, event: &str) {
     role.wait_for_event(event).await;
     role.admin(&format!(

@@ -1,4 +1,5 @@
-//! What a statement returns, what is refused, and how it fails.
+//! Tests a handler's SQL statements: what they return, which are refused, and how they fail.
+//! Five-character codes such as `23505` are PostgreSQL's SQLSTATE error codes.
 
 use pumphouse_contract::ports::{Column, CommitError, Interruption, Parameter, Statement};
 
@@ -58,6 +59,7 @@ async fn untyped_bytes_arrive_unchanged_in_the_type_that_the_server_infers() {
     ] {
         let parameter = |type_oid| Parameter { type_oid, value: Some(value.to_owned()) };
         let text = format!("SELECT $1::text, $2::{sql_type}");
+        // The type 0 leaves a parameter unspecified, and 705 is PostgreSQL's type `unknown`.
         let statement = Statement { text, parameters: vec![parameter(0), parameter(705)] };
 
         // The second time, the statement is prepared already.
@@ -107,7 +109,8 @@ async fn only_a_commit_keeps_changes_and_it_never_hides_a_failure() {
     assert_eq!(Call::begin(&pool).await.value("SELECT count(*) FROM t").await, "2");
 }
 
-/// These errors reach logs and dead letters, and don't pass the sandbox, which hides secrets.
+/// The error of a failed commit reaches logs and dead letters. It doesn't go through the sandbox,
+/// which would mask secrets, so it must not quote any value.
 #[tokio::test]
 async fn the_reason_for_a_failed_commit_quotes_no_value() {
     let role = Role::new().await;
