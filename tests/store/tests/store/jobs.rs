@@ -201,7 +201,7 @@ async fn another_host_can_cancel_a_job() {
 #[tokio::test]
 async fn the_store_keeps_no_job_that_its_host_has_refused_or_forgotten() {
     let hosts = Fixture::start().await;
-    // A host runs at most 16 jobs, so it refuses the last one.
+    // A host runs at most 16 of the operator's jobs, so it refuses the last one.
     for _ in 0..17 {
         hosts.a.start(request(Operation::Discard)).await.unwrap();
     }
