@@ -16,8 +16,8 @@ use crate::guests::{GO_CLOUD_RUN, GO_LAMBDA, GO_PLATFORM, GO_SDK};
 use crate::tool;
 
 /// Edits to Go's standard library that our files in `guests/go/platform` rely on. Each has the
-/// file, the text to find, and its replacement. The field `owner` lets the runtime tell which call
-/// a goroutine or a timer belongs to.
+/// file, the text to find, and its replacement. The field `owner` records which message a goroutine
+/// or a timer works for.
 const PATCHES: [(&str, &str, &str); 8] = [
     ("runtime/runtime2.go", "\tparentGoid ", "\towner uint64\n\tparentGoid "),
     ("runtime/proc.go", "newg.parentGoid = ", "newg.owner = callergp.owner; newg.parentGoid = "),
