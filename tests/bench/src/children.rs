@@ -1,4 +1,5 @@
-//! The processes that the benchmark has started, which are its servers and its hosts' workers.
+//! Reads the processor time of the benchmark's child processes from `/proc`. They are the servers,
+//! such as brokers, and the worker processes in which hosts run a tenant's handlers.
 
 use std::collections::HashMap;
 use std::fs;
@@ -16,7 +17,7 @@ pub(crate) fn worker_times() -> HashMap<i32, f64> {
     ids.filter_map(|id| Some((id, processor_time(id)?))).collect()
 }
 
-/// In microseconds. `None` if the thread has ended.
+/// The processor time of a thread, in microseconds. `None` if the thread has ended.
 pub(crate) fn processor_time(thread: i32) -> Option<f64> {
     let text = fs::read_to_string(format!("/proc/{thread}/schedstat")).ok()?;
     let nanos: f64 = text.split(' ').next()?.parse().ok()?;
@@ -49,7 +50,8 @@ fn is_descendant(process: i32, ancestor: i32) -> bool {
 
 fn parent(process: i32) -> Option<i32> {
     let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
-    // The name in parentheses can contain anything. After it come the state and the parent.
+    // The process's name is in parentheses, and can contain anything. So split at the last `)`. The
+    // state and the parent's id follow it.
     let (_, fields) = stat.rsplit_once(')')?;
     fields.split_whitespace().nth(1)?.parse().ok().filter(|pid| *pid > 0)
 }

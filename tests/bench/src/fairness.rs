@@ -1,5 +1,5 @@
-//! Compares the latency of an honest tenant next to endless guests with its latency next to equally
-//! busy honest guests.
+//! Measures whether a tenant with endless loops slows down an honest tenant. We compare the honest
+//! tenant's latency next to such a neighbour with its latency next to an equally busy honest one.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -19,8 +19,8 @@ use crate::report::{Row, figure};
 use crate::runtime;
 use crate::turns::ROUNDS;
 
-/// Computes for the number of steps in the message and acknowledges. The message `loop` makes it
-/// run forever.
+/// A handler that computes for the number of steps in the message, and then acknowledges. The
+/// message `loop` makes it run forever.
 const GUEST: &str = "hostile.wasm";
 /// Numbers of concurrent calls of the neighbour.
 const NEIGHBOURS: [usize; 4] = [1, 8, 32, 128];
@@ -92,6 +92,8 @@ impl<'a> Bench<'a> {
         Ok(Row::new(neighbours.to_string(), cells))
     }
 
+    /// Times `calls` calls of the honest tenant, while the neighbour keeps `neighbours` calls
+    /// running.
     async fn round(
         &self,
         neighbours_work: &Invocation,

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 
 /// A Rust handler that only acknowledges.
 pub(crate) const EMPTY: &str = "bench.wasm";
-/// The same for batches.
+/// A Rust handler that only acknowledges, and takes batches.
 pub(crate) const EMPTY_BATCH: &str = "bench_batch.wasm";
 
 /// Returns the component with a number in a custom section. The code stays the same, but the digest

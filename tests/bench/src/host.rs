@@ -49,7 +49,7 @@ pub(crate) fn start_sandbox(folder: &Path) -> Result<Sandbox> {
 
 /// A host with the subscription `work`, and its handler `bench/work`.
 pub(crate) struct HostSpec<'a> {
-    /// The hosts use it one after another, so they share compiled components.
+    /// The host's folder. Successive hosts reuse it, so that they needn't compile components again.
     pub(crate) folder: &'a Path,
     pub(crate) brokers: Brokers,
     /// The value of the subscription's `source`.
@@ -93,7 +93,8 @@ impl HostSpec<'_> {
     }
 }
 
-/// Returns the cost per message, including the workers'. Fails if there is no worker.
+/// Measures `work`, and returns the cost per message, including the processor time of the worker
+/// processes. Fails if there is no worker process.
 pub(crate) async fn time_with_workers(
     messages: usize,
     work: impl Future<Output = Result<()>>,
@@ -103,7 +104,7 @@ pub(crate) async fn time_with_workers(
     work.await?;
     let sample = watch.stop(messages);
 
-    // A worker that has had a message stays for much longer than this.
+    // A worker stays alive for a while after its last message, so we can still read its times.
     let after = children::worker_times();
     ensure!(!after.is_empty(), "the handler did not run in a worker process");
     let used = |(thread, now): (i32, f64)| now - before.get(&thread).unwrap_or(&0.0);
@@ -118,7 +119,8 @@ pub(crate) struct CountingHost {
 }
 
 impl CountingHost {
-    /// Returns when the source is open and the handler is compiled.
+    /// Starts a host with a paused subscription, and waits until its source is open and its handler
+    /// is compiled. `messages` is the number of acknowledgements to expect.
     pub(crate) async fn start_paused(builder: Builder, messages: usize) -> Result<Self> {
         let (ready, done) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
         let (report_ready, report_done) = (ready.clone(), done.clone());
@@ -159,7 +161,7 @@ impl CountingHost {
     }
 }
 
-/// Counts the removed messages, and passes all events on.
+/// Signals `done` after the expected number of acknowledgements. Passes all events on to `inner`.
 struct AckCountdown {
     inner: Arc<dyn Observer>,
     remaining: AtomicUsize,

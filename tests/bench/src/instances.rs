@@ -1,4 +1,5 @@
-//! Compares fresh and reused instances for the same handler in several languages.
+//! Compares the time of a call in a new instance of the component with the time in a reused one,
+//! for the same handler in several languages.
 
 use std::path::Path;
 

@@ -19,11 +19,12 @@ use crate::report::Row;
 use crate::runtime;
 use crate::turns::{Turn, take_turns};
 
-/// So many that joining the group hardly counts.
+/// So many messages that the time to join the consumer group hardly affects the result.
 const MESSAGES: usize = 50_000;
 const KEYS: usize = 1_000;
 const CONCURRENCY: usize = 200;
-/// The default `concurrency` is four batches, which equals [`CONCURRENCY`].
+/// With batches, a subscription's default concurrency is four batches. This size makes that equal
+/// to [`CONCURRENCY`].
 const BATCH_SIZE: usize = 50;
 
 pub(crate) fn run(options: &Options) -> Result<Vec<Row>> {
@@ -47,12 +48,12 @@ pub(crate) fn run_batches(options: &Options) -> Result<Vec<Row>> {
     })
 }
 
-/// Each turn is a new group that reads the same partition.
+/// Each turn uses a new consumer group, so that all turns can read the same records.
 fn group_of(turn: Turn) -> String {
     format!("turn-{turn}")
 }
 
-/// A server with a filled fixture.
+/// A Kafka server with a filled topic.
 struct Fixture {
     server: Kafka,
     folder: TempDir,

@@ -1,5 +1,6 @@
-//! The benchmarks that need optimized code of their own, such as the hand-written Rust consumers.
-//! They run the host as a library, with a worker process for each tenant, as `pumphouse run` does.
+//! The benchmarks that must themselves be compiled with optimization, for example because they
+//! include hand-written Rust consumers. They run the host as a library, with a worker process for
+//! each tenant, as `pumphouse run` does.
 //!
 //! Run them with `cargo xtask bench [GROUP...]`. They print the tables of
 //! `docs/results/benchmarks.md`. The other tables come from the crate in `everyday`.
@@ -93,8 +94,10 @@ fn main() -> ExitCode {
     }
 }
 
-/// Logs like a host, because the span of each message is part of the cost. Shows only warnings and
-/// errors: a line for each loaded handler would bury the table.
+/// Runs the selected groups, and prints their rows.
+///
+/// Sets up logging as a host does, because each message's tracing span is part of its cost. Shows
+/// only warnings and errors, because a line for each loaded handler would bury the table.
 fn run(options: &Options) -> Result<()> {
     let filter = "warn".to_owned();
     init_logs(&LogSettings { format: LogFormat::Json, filter, ..LogSettings::default() })?;
@@ -112,7 +115,8 @@ fn run(options: &Options) -> Result<()> {
             println!("{row}");
         }
 
-        // Also without `--write`, so that a quick run finds the rows that the page lacks.
+        // Do this even without `--write`, so that a quick run fails if the page lacks one of the
+        // rows.
         let text = page::with_rows(heading, &rows)?;
         if options.write {
             page::write(&text)?;

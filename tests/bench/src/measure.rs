@@ -56,7 +56,7 @@ pub(crate) fn ensure_ack(result: &Result<Outcome, Fault>) -> Result<()> {
     Ok(())
 }
 
-/// Returns a percentile in microseconds.
+/// Returns a percentile in microseconds. `rank` is between 0 and 1.
 pub(crate) fn percentile(took: &mut [Duration], rank: f64) -> f64 {
     took.sort_unstable();
     let at = (took.len().saturating_sub(1) as f64 * rank) as usize;
@@ -72,8 +72,8 @@ fn micros(time: Duration, messages: usize) -> f64 {
     time.as_secs_f64() * 1e6 / messages.max(1) as f64
 }
 
-/// The samples of one side. The sides take turns, so samples with the same index ran next to each
-/// other.
+/// The samples of one side of a comparison. The sides take turns, so their samples with the same
+/// index were measured one right after the other.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Series(Vec<Sample>);
 
@@ -100,7 +100,7 @@ impl Series {
         median(self.ratios(baseline, metric))
     }
 
-    /// The lowest and the highest of those ratios.
+    /// The lowest and the highest ratio of paired samples.
     pub(crate) fn ratio_range(&self, baseline: &Self, metric: Metric) -> (f64, f64) {
         let ratios = self.ratios(baseline, metric).into_iter();
         (ratios.clone().fold(f64::NAN, f64::min), ratios.fold(f64::NAN, f64::max))
@@ -112,8 +112,8 @@ impl Series {
     }
 }
 
-/// Uses the mean of the two middle values if their number is even, so that neither side has an
-/// advantage. Returns NaN if there are no values.
+/// Returns the median, or NaN if there are no values. For an even number of values, it is the mean
+/// of the two in the middle, so that neither side has an advantage.
 fn median(mut values: Vec<f64>) -> f64 {
     values.sort_unstable_by(f64::total_cmp);
     let at = |rank: usize| values.get(rank).copied().unwrap_or(f64::NAN);

@@ -32,7 +32,8 @@ impl Options {
         if self.quick { work.div_ceil(10) } else { work }
     }
 
-    /// Chooses the amount of work if a tenth is too much. CI runs `--quick` without optimization.
+    /// Returns `quick` with `--quick`, and otherwise `full`. Use it if even a tenth of the work is
+    /// too slow for CI, which runs `--quick` without optimization.
     pub(crate) fn choose(&self, full: usize, quick: usize) -> usize {
         if self.quick { quick } else { full }
     }

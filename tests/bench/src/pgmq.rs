@@ -19,12 +19,14 @@ use crate::runtime;
 use crate::turns::{Turn, take_turns};
 
 const MESSAGES: usize = 10_000;
-/// The plain consumer has this many loops, each with one batch. The pump has as many slots.
+/// The plain consumer has this many loops, each with one batch. The host may have the same total
+/// number of messages in progress.
 const LOOPS: usize = 2;
 const BATCH: usize = 100;
 const KEYS: usize = 1_000;
 
-/// Each message of a key is followed by one of every other key.
+/// Sends `$2` messages to the queue `$1`, with the body `$3` and the headers `$4`. Their ordering
+/// keys cycle through `$5` values.
 const FILL: &str = "
     SELECT FROM generate_series(1, $2::integer) AS n, pgmq.send(
         $1, to_jsonb($3::text), $4::text::jsonb || jsonb_build_object('x-pgmq-group', n % $5)

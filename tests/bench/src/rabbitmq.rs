@@ -23,7 +23,7 @@ use crate::runtime;
 use crate::turns::{Turn, take_turns};
 
 const MESSAGES: usize = 10_000;
-/// The plain consumer's prefetch, and the pump's slots.
+/// The number of messages in progress: the plain consumer's prefetch, and the host's concurrency.
 const IN_FLIGHT: u16 = 200;
 const FILL_POLL: Duration = Duration::from_millis(50);
 
@@ -70,7 +70,8 @@ async fn compare(options: &Options, server: &RabbitMq, kind: &str) -> Result<Vec
     Ok(rows)
 }
 
-/// Sends with AMQP 0-9-1, as most senders do. So the server must convert only for the pump.
+/// Fills the queue over AMQP 0-9-1, as most senders do. The host receives over AMQP 1.0, so the
+/// server must convert the messages for the host, but not for the plain consumer.
 async fn fill(server: &RabbitMq, client: &Connection, queue: &str, messages: usize) -> Result<()> {
     let (name, value) = message::HEADER;
     let mut headers = amqprs::FieldTable::new();

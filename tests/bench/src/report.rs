@@ -22,7 +22,8 @@ impl Row {
         Self::new(label, [figure(measured, unit), figure(baseline, unit), ratio])
     }
 
-    /// Compares two sides that took turns.
+    /// Compares two sides that were measured in several rounds. Shows both medians, and their ratio
+    /// with its range.
     pub(crate) fn versus(
         label: String,
         unit: &str,

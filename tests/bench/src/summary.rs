@@ -1,4 +1,5 @@
-//! Measures how long the index needs for the summary of a million dead letters, on both stores.
+//! Measures how long it takes to group and count a million dead letters in the host's index of dead
+//! letters, on SQLite and on PostgreSQL.
 
 use std::time::Instant;
 
@@ -36,7 +37,7 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Row>> {
         let before =
             measure("PostgreSQL, before autovacuum has analyzed it", &*index, total).await?;
 
-        // Autovacuum does this once a minute, and filling takes less.
+        // Autovacuum would analyze the table within a minute, but filling it takes less than that.
         client.batch_execute("ANALYZE").await?;
         let after = measure("PostgreSQL", &*index, total).await?;
         Ok(vec![on_sqlite, after, before])
@@ -65,7 +66,8 @@ async fn measure(store: &str, index: &dyn Index, total: usize) -> Result<Row> {
     Ok(Row::new(store, [figure(percentile(&mut took, 0.5) / 1e6, "s")]))
 }
 
-/// An entry without its message, because the shares have no room for a million.
+/// An entry of the index, without a copy of its message. The index limits the space for such
+/// copies, and a million wouldn't fit.
 fn letter(number: usize) -> StoredLetter {
     let headers = [
         ("rejectionReason", "DeliveryError".to_owned()),

@@ -1,4 +1,5 @@
-//! Alternates between the host and its baseline.
+//! Alternates between the two sides of a comparison: the host, and the consumer that it is compared
+//! with. A *round* consists of one *turn* for each side.
 
 use std::fmt;
 
@@ -19,13 +20,14 @@ const WARM_UP_ROUNDS: usize = 2;
 pub(crate) struct Turn(usize);
 
 impl Turn {
-    /// Alternates the order (A B, B A), so that neither side always runs first.
+    /// Whether this is the host's turn. The order alternates between rounds (A B, B A), so that
+    /// neither side always runs first.
     pub(crate) fn is_host(self) -> bool {
         matches!(self.0 % 4, 1 | 2)
     }
 
-    /// Whether the turn counts. The first rounds don't, because Java servers are still getting
-    /// faster.
+    /// Whether the turn counts. The first rounds don't, because servers written in Java are still
+    /// warming up then.
     pub(crate) fn is_measured(self) -> bool {
         self.0 >= WARM_UP_ROUNDS * 2
     }

@@ -1,5 +1,6 @@
-//! The short forms of some groups. They check what doesn't depend on the machine's speed. The
-//! benchmark itself fails if the page lacks one of its rows.
+//! Runs some groups of the benchmark with `--quick`, and checks the results that don't depend on
+//! the machine's speed. The benchmark itself fails if `docs/results/benchmarks.md` lacks one of its
+//! rows.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::process::Command;

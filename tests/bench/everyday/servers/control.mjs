@@ -1,9 +1,11 @@
+// Lets the benchmark control the scripts in this folder, with commands on their standard input.
 import { createInterface } from "node:readline";
 
 // Milliseconds on a clock that all processes share.
 export const sharedClock = () => Number(process.hrtime.bigint()) / 1e6;
 
-// Makes a command that calls the function with a list of arguments, and answers with the time of its start.
+// Wraps `action` as a command. The command's argument is the list of arguments for `action`, and its answer is the time
+// at which `action` started.
 export const timed = (action) => async (list) => {
   const started = sharedClock();
   await action(...list);

@@ -1,4 +1,4 @@
-// Puts orders into topics of Kafka. The commands are those of sqs.mjs. A topic's group has its name.
+// Puts orders into topics of Kafka. The commands are those of sqs.mjs. A topic's consumer group has the topic's name.
 // Usage: node kafka.mjs FOLDER_OF_THE_WORKER ADDRESS CONTROL_ADDRESS
 import { connect } from "node:net";
 import { json } from "node:stream/consumers";
@@ -15,7 +15,7 @@ const topics = [];
 let nextId = 1;
 let sent = 0;
 
-// The requests are in tests/brokers/kafka/Node.java.
+// Sends a request to the test broker's control port. tests/brokers/kafka/Node.java defines the requests.
 async function call(request) {
   const [host, port] = controlAddress.split(":");
   const socket = connect(port, host);
@@ -33,7 +33,8 @@ async function send(topic, count) {
   sent += count;
 }
 
-// Records can't be taken back, so the consumer must finish the backlog.
+// Kafka can't remove waiting records, so the consumer must finish the backlog. Once it has, returns the number of
+// records sent since `reset`. Until then, returns null.
 async function drain() {
   const lags = await Promise.all(topics.map(lag));
   return lags.every((left) => left === 0) ? sent : null;

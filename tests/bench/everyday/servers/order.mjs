@@ -9,7 +9,7 @@ const ITEMS = Array.from({ length: 20 }, (_, index) => ({
 const ITEMS_JSON = JSON.stringify(ITEMS);
 const ITEMS_CENTS = ITEMS.reduce((sum, item) => sum + item.quantity * item.cents, 0);
 
-// The shipping differs, so that a constant isn't the right answer.
+// The shipping cost depends on the order, so that a handler can't pass by sending a constant sum.
 const shipping = (id) => id % 1000;
 
 // 2 KB of JSON.

@@ -10,14 +10,15 @@ await client.connect();
 
 const tables = new Map();
 let nextId = 1;
-// Messages that were sent and not taken back.
+// The number of messages sent since `reset`, minus those that `drain` has removed.
 let sent = 0;
 
 async function send(name, count) {
   const orders = Array.from({ length: count }, () => order(nextId++));
   await client.query("SELECT FROM pgmq.send_batch($1, $2::jsonb[])", [name, orders]);
   sent += count;
-  // A turn is too short for autovacuum. Without statistics, a read may sort the whole backlog.
+  // A measurement is over before autovacuum updates the table's statistics, so update them here. Without statistics, a
+  // read may sort the whole backlog.
   if (count > 1) await client.query(`ANALYZE ${tables.get(name)} (msg_id, vt)`);
 }
 

@@ -14,7 +14,7 @@ const channel = await connection.createConfirmChannel();
 
 const queues = [];
 let nextId = 1;
-// Messages that were sent and not taken back.
+// The number of messages sent since `reset`, minus those that `drain` has removed.
 let sent = 0;
 
 async function send(name, count) {
@@ -25,7 +25,8 @@ async function send(name, count) {
   sent += count;
 }
 
-// AMQP doesn't report the messages in flight.
+// Counts the queue's messages, including those in flight. AMQP doesn't report those, so this asks the server through
+// its control socket.
 async function depth(name) {
   const socket = connect(controlSocket);
   socket.write(`control:depth(<<"${name}">>).\n`);

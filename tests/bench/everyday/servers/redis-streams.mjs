@@ -1,4 +1,4 @@
-// Puts orders into Redis streams. Each has a group with its name. The commands are those of sqs.mjs.
+// Puts orders into Redis streams. A stream's consumer group has the stream's name. The commands are those of sqs.mjs.
 // Usage: node redis-streams.mjs FOLDER_OF_THE_WORKER URL
 import { createRequire } from "node:module";
 
@@ -18,7 +18,7 @@ const SKIP_WAITING = `
 
 const streams = [];
 let nextId = 1;
-// Messages that were sent and not taken back.
+// The number of messages sent since `reset`, minus those that `drain` has skipped.
 let sent = 0;
 
 async function send(stream, count) {

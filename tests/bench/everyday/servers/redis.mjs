@@ -1,4 +1,4 @@
-// Takes the place of service.mjs for handlers that write to Redis. It reads their count, and checks a sample of the sums.
+// Takes the place of service.mjs for handlers that write to Redis. Counts their orders, and checks some sums.
 // Usage: node redis.mjs FOLDER_WITH_IOREDIS URL
 import { createRequire } from "node:module";
 
@@ -34,7 +34,7 @@ await serve({
     await checkOneSum();
     const connections = Number(/total_connections_received:(\d+)/.exec(await redis.info("stats"))[1]);
     const orders = Number(await redis.get("orders"));
-    // Redis runs one command at a time.
+    // `maxOpen` is the highest number of concurrent requests. Redis runs one command at a time.
     return { orders, progress: orders, invalid, connections, maxOpen: 1, seconds: performance.now() / 1000 };
   },
 });

@@ -1,5 +1,5 @@
-// The HTTPS service that the handlers call. It checks each sum, and answers after a delay. It also passes for S3,
-// without checking signatures.
+// The HTTPS service that the handlers call. It checks each sum, and answers after a delay. It also stands in for
+// S3, without checking signatures.
 // Usage: node service.mjs CERTIFICATE KEY
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -8,7 +8,7 @@ import { createServer } from "node:https";
 import { serve, sharedClock } from "./control.mjs";
 import { expectedCents } from "./order.mjs";
 
-// Not parsed as JSON, because an AWS SDK may frame the body.
+// The body is searched with a pattern instead of parsed as JSON, because an AWS SDK may wrap it in chunks.
 const SUMMARY = /"id": ?(\d+), ?"cents": ?(\d+)/;
 const QUERY = /\?id=(\d+)&cents=(\d+)$/;
 
@@ -30,7 +30,7 @@ function answer(request, body, response) {
     return response.writeHead(400).end();
   }
 
-  // An order's second request isn't another message.
+  // Some handlers make a second request for each order, to /audit. It doesn't count as another message.
   const entry = { since: performance.now(), delayMs: nextDelay(), isCounted: request.url !== "/audit" };
   open.add(entry);
   counts.maxOpen = Math.max(counts.maxOpen, open.size);
@@ -46,7 +46,7 @@ function answer(request, body, response) {
 }
 
 const [cert, key] = process.argv.slice(2).map((path) => readFileSync(path));
-// Connections stay open while the other contestants have their turns.
+// The long timeout keeps a consumer's connections open while the benchmark measures other consumers.
 const server = createServer({ cert, key, keepAliveTimeout: 600_000 }, (request, response) => {
   let body = "";
   request.setEncoding("latin1");
@@ -64,8 +64,8 @@ await serve({
   arrivals: () => [...counts.orders].sort(([one], [other]) => one - other).map(([, time]) => time),
 
   counts() {
-    // Open requests count in part. Otherwise a rate would depend on whether 400 requests end just before it is
-    // measured or just after.
+    // An open request counts by the fraction of its delay that has passed. Otherwise, a rate would depend on whether
+    // 400 concurrent requests end just before the measurement or just after it.
     const now = performance.now();
     let progress = counts.answered;
     for (const { since, delayMs, isCounted } of open) {

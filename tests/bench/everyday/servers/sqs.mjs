@@ -1,5 +1,6 @@
-// Runs fauxqs, and puts orders directly into its queues. Sending them by HTTP would take the processors from the
-// contestants, and a queue of a million messages would slow fauxqs down.
+// Runs fauxqs, an SQS emulator, and puts orders directly into its queues while the benchmark runs. Sending them by HTTP
+// would take processor time from the measured consumers. Filling a queue with a million messages in advance would slow
+// fauxqs down.
 // Usage: node sqs.mjs FOLDER_OF_FAUXQS
 import { serve, timed } from "./control.mjs";
 import { order } from "./order.mjs";
@@ -17,7 +18,7 @@ const app = buildApp({ logger: false, stores: { sqsStore, snsStore: new SnsStore
 const endpoint = await app.listen({ host: "127.0.0.1", port: 0 });
 
 let nextId = 1;
-// Messages that were sent and not taken back.
+// The number of messages sent since `reset`, minus those that `drain` has removed.
 let sent = 0;
 
 function send(name, count) {
@@ -35,7 +36,8 @@ await serve({
 
   send: timed(send),
 
-  // Takes back all waiting messages. If none is in flight, returns how many were deleted since `reset`.
+  // Removes all waiting messages. Returns how many messages the consumer has deleted since `reset`, or null while some
+  // are still in flight.
   drain() {
     let inFlight = 0;
     for (const queue of sqsStore.allQueues()) {

@@ -1,4 +1,6 @@
-//! Starts a host or a plain worker, and waits for what it should do.
+//! Starts and watches a *contestant*: a Pumphouse host, or a plain worker that runs the same
+//! handler without Pumphouse. A contestant receives orders from a broker, and sends their sums to
+//! the *service*. Contestants take *turns*, so that only one is busy at a time.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -23,7 +25,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// What the host logs about a failed call.
 const CALL_FAILED: &str = "handler failed";
-/// What it logs if a message won't reach the service.
+/// Texts in a host's log that mean that a message won't reach the service.
 const PROBLEMS: [&str; 4] =
     [CALL_FAILED, "rejected message", "handler not available", "component not loaded"];
 
@@ -42,7 +44,7 @@ pub(crate) struct Deployment {
     pub(crate) queue: String,
 }
 
-/// The counts and the processor time at one moment.
+/// The service's counts, and the processor times of the contestant and the broker, at one moment.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Sample {
     pub(crate) counts: Counts,
@@ -51,7 +53,8 @@ pub(crate) struct Sample {
 }
 
 impl Contestant {
-    /// Returns when it has handled one message for each tenant. A worker has one tenant.
+    /// Starts a contestant, and waits until it has handled one message for each tenant. A plain
+    /// worker has only one tenant.
     pub(crate) fn start(
         setup: &Setup,
         servers: &mut Servers,
@@ -72,7 +75,8 @@ impl Contestant {
             let deploy =
                 |(tenant, queue)| Deployment { tenant, component: component.clone(), queue };
             let deployments: Vec<_> = queues.into_iter().enumerate().map(deploy).collect();
-            // The state keeps the compiled code. Hosts that run at the same time can't share it.
+            // Reuse the state folder between runs, because it has the compiled code. Hosts that run
+            // at the same time need separate folders.
             let state = format!("state/{runner:?}-{}-{}", handler.folder, handler.variant);
             let state = setup.folder.join(state.to_lowercase());
             Self::spawn_host(setup, servers, entrant, &state, &deployments)?
@@ -81,7 +85,7 @@ impl Contestant {
         Ok(contestant)
     }
 
-    /// Doesn't wait until the host is ready.
+    /// Starts a host with these handlers, without waiting until it is ready.
     pub(crate) fn spawn_host(
         setup: &Setup,
         servers: &Servers,
@@ -128,7 +132,8 @@ impl Contestant {
             let started = Instant::now();
             while self.sample(servers)?.counts.orders <= handled as f64 {
                 let log = self.process.log();
-                // The job has no destination for dead letters, and the host warns about that.
+                // Skip the host's warning that the subscription has no destination for dead
+                // letters. That is expected here.
                 let mut lines = log.lines().filter(|line| !line.contains("warning[F-5]"));
                 if lines.any(|line| PROBLEMS.iter().any(|text| line.contains(text))) {
                     return Err(self.process.error("its first message failed"));
@@ -146,7 +151,7 @@ impl Contestant {
         self.queues.first().context("the contestant has no queue")
     }
 
-    /// Keeps a backlog in its queue for this time.
+    /// Refills the contestant's queue to `backlog` messages, again and again, for this time.
     pub(crate) fn supply(&self, servers: &mut Servers, backlog: u32, time: Duration) -> Result<()> {
         let started = Instant::now();
         while started.elapsed() < time {
@@ -156,7 +161,8 @@ impl Contestant {
         Ok(())
     }
 
-    /// Lets it finish its messages, and checks that it has sent each one that it deleted.
+    /// Removes the waiting messages, and lets the contestant finish those in flight. Fails if it
+    /// has deleted more orders than it has sent to the service.
     pub(crate) fn end_turn(&mut self, servers: &mut Servers) -> Result<Counts> {
         let counts = self.wait_until_deleted(servers)?;
         let failed_calls = self.process.log().matches(CALL_FAILED).count();
@@ -185,7 +191,7 @@ impl Contestant {
         Err(self.process.error("it didn't delete its messages"))
     }
 
-    /// Fails if it has ended, or has sent a wrong request.
+    /// Takes a sample. Fails if the contestant has ended, or has sent a wrong request.
     pub(crate) fn sample(&mut self, servers: &mut Servers) -> Result<Sample> {
         let counts = servers.counts()?;
         if counts.invalid > 0.0 {

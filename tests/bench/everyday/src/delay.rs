@@ -1,5 +1,6 @@
 //! Measures the time from the start of publishing until the handler's request reaches the service,
-//! under light load and with the default limits. `Date.now()` in the handler would be too coarse.
+//! under light load and with the default limits. The service takes the time, because `Date.now()`
+//! in the handler would be too coarse.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -28,7 +29,7 @@ pub(crate) fn measure(
     for &runner in setup.hosts() {
         let entrant = Entrant { runner, handler: JS_FETCH, load };
         let mut host = Contestant::start(setup, servers, entrant, 1)?;
-        // Warms up the broker too.
+        // A turn that doesn't count. It warms up the host and the broker.
         take_turn(servers, &mut host, messages)?;
         hosts.push((host, Vec::new()));
     }
@@ -52,7 +53,7 @@ pub(crate) fn measure(
     Ok(vec![format!("{median:.1} ms"), format!("{tail:.1} ms")])
 }
 
-/// Returns each message's delay in milliseconds.
+/// Publishes messages one by one, and returns each message's delay in milliseconds.
 fn take_turn(servers: &mut Servers, host: &mut Contestant, messages: u64) -> Result<Vec<f64>> {
     servers.reset(host.entrant.load)?;
     let mut published = Vec::new();

@@ -1,4 +1,6 @@
-//! Measures an empty Rust handler on the embedded broker, with and without isolation.
+//! Measures an empty Rust handler on the embedded broker, with and without isolation. With
+//! isolation, the handler runs in a separate worker process for its tenant. The *baseline* is an
+//! optional second `pumphouse` program to compare with.
 
 use std::fmt::Debug;
 use std::path::PathBuf;
@@ -31,9 +33,10 @@ pub(crate) const BODY_BYTES: usize = 256;
 /// The messages of one `pumphouse publish`.
 const BATCH_SIZE: usize = 200;
 const BATCHES: usize = 100;
+/// The target: the rate with isolation is at least this fraction of the rate without.
 const MIN_RATIO: f64 = 0.5;
 
-/// Each poll takes processor time from the host.
+/// Long, because each poll costs the host processor time.
 const BACKLOG_POLL_INTERVAL: Duration = Duration::from_millis(20);
 const MESSAGE_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
@@ -83,7 +86,8 @@ pub(crate) fn throughput(options: &Options, changes: &mut Vec<Change>) -> Result
 
 pub(crate) fn first_message(options: &Options, changes: &mut Vec<Change>) -> Result<Cells> {
     let [with, without, baseline] = take_turns(options, |env, host| {
-        // The worker that has checked the deployment ends a second later.
+        // The host starts a worker to check the component, and stops it a second later. Wait for
+        // that, so that the message has to start a new worker.
         host.wait_until(TIMEOUT, "no worker", || workers_of(host.id(), "bench").is_empty());
         let started = Instant::now();
         handle_first_message(env, host)?;
@@ -96,8 +100,8 @@ pub(crate) fn first_message(options: &Options, changes: &mut Vec<Change>) -> Res
     Ok(vec![format!("{with:.0} ms"), format!("{without:.0} ms"), difference, String::new()])
 }
 
-/// Starts a new host for each turn. Returns the results with isolation, those without, and the
-/// baseline's.
+/// Calls `measure` with a new host for each variant in each round. Returns the results with
+/// isolation, without isolation, and of the baseline.
 fn take_turns<T: Debug>(
     options: &Options,
     measure: impl Fn(&TestEnv, &Host) -> Result<T>,
@@ -105,7 +109,7 @@ fn take_turns<T: Debug>(
     let turn = |isolation: &str, baseline: Option<&(PathBuf, PathBuf)>| -> Result<T> {
         let configuration = format!("[embedded]\nmode = 'memory'\n{TENANT}");
         let env = TestEnv::with_host(&format!("isolation = {isolation:?}"), &configuration);
-        // Programs may not read each other's compiled code.
+        // The baseline may be unable to read code that the current program has compiled.
         env.use_separate_compile_cache();
         let (name, mut host) = match baseline {
             Some((program, component)) => {
@@ -141,7 +145,8 @@ fn take_turns<T: Debug>(
     Ok([with, without, baseline])
 }
 
-/// Publishes during a pause, so that publishing isn't measured.
+/// Fills the queue while the subscription is paused, so that publishing isn't measured. Then
+/// measures how fast the host empties the queue.
 fn drain_backlog(env: &TestEnv, host: &Host, batches: usize) -> Result<Round> {
     handle_first_message(env, host)?;
     set_paused(env, "empty", true)?;

@@ -1,8 +1,9 @@
-//! Compares the processor time and memory of the example for Google, in a host and in plain Python.
+//! Runs our example of a Cloud Run function in a host and in plain Python, and compares their
+//! processor time and memory.
 //!
 //! Both receive from Pub/Sub's emulator, and call Storage and BigQuery over HTTPS. Plain Python
-//! publishes with gRPC and without TLS, as its library does for an emulator. There is no rate,
-//! because the stand-in for Google would limit it.
+//! publishes with gRPC and without TLS, as its library does for an emulator. We don't compare
+//! messages per second, because our stand-in for Google's services would be the bottleneck.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -25,9 +26,9 @@ use crate::throughput::median;
 
 const MESSAGES: usize = 500;
 const QUICK_MESSAGES: usize = 20;
-/// The number of threads in Google's subscriber.
+/// The host gets as many concurrent calls as Google's subscriber has threads.
 const CONCURRENCY: usize = 10;
-/// In its first turn, the host compiles the function.
+/// Long, because the host compiles the function during its first turn.
 const TURN_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// `{"bucket":"orders","name":"input.txt"}` in base64.
@@ -71,7 +72,8 @@ fn medians(rounds: &[Round]) -> Round {
     }
 }
 
-/// Each contestant has a topic and a subscription with its name.
+/// The stand-ins for Google's services. The host and the plain worker each have a topic and a
+/// subscription, named `host` and `worker`.
 struct Cloud {
     runtime: Runtime,
     pubsub: PubsubEmulator,
@@ -99,7 +101,7 @@ impl Cloud {
     }
 
     fn take_turn(&self, name: &str, process: &mut Process, messages: usize) -> Result<Round> {
-        // Idle instances and connections may have ended since the last turn.
+        // Warm up first, because idle instances and connections may have ended since the last turn.
         self.send_and_wait(name, process, messages / 2)?;
 
         let before = process.cpu_seconds()?;
@@ -110,7 +112,7 @@ impl Cloud {
         Ok(round)
     }
 
-    /// Returns when the function has published a result for each order.
+    /// Publishes orders, and waits until the function has published a result for each.
     fn send_and_wait(&self, name: &str, process: &mut Process, messages: usize) -> Result<()> {
         let orders = json!({ "messages": vec![json!({ "data": ORDER }); messages] });
         let response = self.call("POST", &format!("topics/{name}:publish"), &orders)?;

@@ -94,7 +94,8 @@ fn run(rows: &[&Row], is_quick: bool, writes_page: bool) -> Result<()> {
     Ok(())
 }
 
-/// Returns a row's cells, and adds its comparisons with the baseline to `changes`.
+/// Returns a row's cells. If there is a baseline (the program in `PUMPHOUSE_BASELINE`), adds the
+/// comparisons with it to `changes`.
 fn measure(
     setup: &Setup,
     servers: &mut Servers,
@@ -132,7 +133,8 @@ mod tests {
     use super::*;
     use crate::backlog::Kind;
 
-    /// One test, because all hosts share the link to the program.
+    /// These checks are one test, because their hosts share a link to the `pumphouse` program. A
+    /// separate test could remove that link while another still needs it.
     #[test]
     fn messages_are_timed_with_and_without_a_worker_and_behind_a_backlog() {
         let baseline = (pumphouse_e2e::binary().to_owned(), pumphouse_e2e::guest("bench"));

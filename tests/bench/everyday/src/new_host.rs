@@ -1,5 +1,5 @@
-//! Measures a host that starts with an empty cache and one tenant's Python handlers. A message
-//! waits for each handler.
+//! Measures how long a new host needs to serve several Python handlers of one tenant. Its cache is
+//! empty, so it must compile them all. One message waits for each handler.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -18,7 +18,8 @@ const QUICK_HANDLERS: usize = 2;
 const LOAD: Load = Load { concurrency: DEFAULT_CONCURRENCY, ..FAST };
 const TIMEOUT: Duration = Duration::from_mins(30);
 
-/// In seconds. The processor time includes the compilers.
+/// The times of one start, in seconds: the processor time including the compilers, and the wall
+/// time until the first handler and until all handlers have served their message.
 #[derive(Debug)]
 struct Round {
     cpu: f64,

@@ -1,18 +1,19 @@
 //! Counts the TCP packets with data that a process sends to a server.
 //!
-//! The kernel counts them anyway, so no proxy slows the contestants down. A request is usually one
-//! packet, but a client may write it in parts, or write several requests together.
+//! We read the kernel's counters, because a counting proxy would slow the process down. A request
+//! is usually one packet, but a client may write it in parts, or write several requests together.
 
 use std::collections::BTreeMap;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-/// The count of each open connection, by its local address.
+/// The number of packets that each open connection has sent, by the connection's local address.
 pub(crate) struct Packets(BTreeMap<String, u64>);
 
 impl Packets {
-    /// The endpoint is an address or a URL, with a port.
+    /// Reads the counts of the process's connections to `endpoint`, which is an address or a URL
+    /// with a port.
     pub(crate) fn read(process: u32, endpoint: &str) -> Result<Self> {
         let (_, rest) = endpoint.rsplit_once(':').context("the endpoint has no port")?;
         let port = rest.split('/').next().unwrap_or(rest);
@@ -39,7 +40,8 @@ impl Packets {
         Self(counts.collect())
     }
 
-    /// Misses the packets of connections that have closed in between.
+    /// The number of packets sent since `earlier`. Misses those of connections that have closed in
+    /// between.
     pub(crate) fn since(&self, earlier: &Self) -> u64 {
         let before = |address| earlier.0.get(address).copied().unwrap_or(0);
         self.0.iter().map(|(address, count)| count.saturating_sub(before(address))).sum()

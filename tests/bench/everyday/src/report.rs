@@ -1,4 +1,8 @@
-//! Turns figures into the rows of Markdown tables.
+//! Turns the benchmark's measurements into Markdown tables.
+//!
+//! A *worker* is a plain consumer without Pumphouse. The *baseline* is an optional second
+//! `pumphouse` program to compare with, and *now* is the program under test. A *target* is the
+//! result that we aim for.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,6 +12,7 @@ use anyhow::{Context, Result};
 use crate::rows::{Entrant, Target};
 use crate::throughput::{Figures, Outcome, Round, median};
 
+/// The target for the processor time of a kind of request, as a multiple of a plain POST's.
 const MAX_REQUEST_COST: f64 = 1.15;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,7 +51,8 @@ impl Table {
         }
     }
 
-    /// Whether its measurements return a target as their last cell.
+    /// Whether the rows for this table come with an extra last cell that says if the target was
+    /// met.
     fn has_targets(self) -> bool {
         matches!(self, Self::Workers | Self::Comparisons | Self::Backlogs)
     }
@@ -58,7 +64,8 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// Moves the target to a separate table, because the page for users has none.
+    /// Adds a row. Its target goes to a separate table, because the published page shows no
+    /// targets.
     pub(crate) fn add(&mut self, table: Table, label: &str, mut cells: Result<Cells>) {
         if table.has_targets()
             && let Ok(cells) = &mut cells
@@ -88,7 +95,8 @@ impl Report {
         }
     }
 
-    /// The lines without the details, the targets and the comparisons with the baseline.
+    /// The rows for the published page. They exclude the details, the targets and the comparisons
+    /// with the baseline.
     pub(crate) fn lines_for_page(&self) -> impl Iterator<Item = &Line> {
         self.tables.range(..Table::Details).flat_map(|(_, lines)| lines)
     }
@@ -109,7 +117,7 @@ impl fmt::Display for Report {
     }
 }
 
-/// One figure of the program and of the baseline.
+/// One figure, measured with the program under test and with the baseline.
 pub(crate) struct Change {
     name: &'static str,
     now: f64,
@@ -122,7 +130,7 @@ impl Change {
         Self { name, now, baseline, ratio: now / baseline }
     }
 
-    /// `None` if the baseline has no rounds.
+    /// Compares the medians of a figure over all rounds. `None` if the baseline wasn't measured.
     pub(crate) fn of_rounds<T>(
         name: &'static str,
         now: &[T],
@@ -138,7 +146,7 @@ impl Change {
     }
 }
 
-/// The median of the ratios within each round.
+/// Divides our figure by theirs in each round, and returns the median of those ratios.
 fn ratio<T>(ours: &[T], theirs: &[T], figure: fn(&T) -> f64) -> f64 {
     let ratios = ours.iter().zip(theirs).map(|(ours, theirs)| figure(ours) / figure(theirs));
     median(ratios).unwrap_or(f64::NAN)
@@ -163,7 +171,7 @@ pub(crate) struct Line {
 }
 
 impl Line {
-    /// Prints the error, which is too long for a table.
+    /// If the measurement has failed, prints the error now, because it is too long for a table.
     pub(crate) fn new(label: String, cells: Result<Cells>) -> Self {
         let cells = cells.inspect_err(|error| eprintln!("FAILED: {label}: {error:#}")).ok();
         Self { label, cells }
@@ -233,7 +241,8 @@ pub(crate) fn compare(
     Ok(cells)
 }
 
-/// Compares with the baseline's plain POST, if there is a baseline.
+/// The cells that compare the processor time of `ours` with that of a POST without a timeout. If
+/// there is a baseline, the POST is the baseline's.
 pub(crate) fn request_cost(outcomes: &[Outcome], ours: Entrant, plain: Entrant) -> Result<Cells> {
     let (plain, note) = match measured_baseline(outcomes, plain) {
         Some(baseline) => (baseline, " (baseline)"),

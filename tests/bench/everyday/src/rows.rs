@@ -1,4 +1,8 @@
-//! What is compared with what, and the targets.
+//! Defines the rows of the benchmark's tables: which contestants each row compares, and the result
+//! that we aim for.
+//!
+//! A *contestant* is a Pumphouse host or a plain *worker*, which runs the same handler without
+//! Pumphouse. It receives orders from a broker, and sends their sums to a *service*.
 
 use std::fmt;
 
@@ -22,6 +26,7 @@ pub(crate) struct Handler {
     pub(crate) variant: &'static str,
     /// `batch.size`, if a host gives it batches.
     pub(crate) batch_size: Option<u32>,
+    /// Describes the handler's requests in labels.
     client: &'static str,
 }
 
@@ -35,7 +40,8 @@ pub(crate) const JS_FETCH: Handler = Handler::new("js-fetch", Language::JavaScri
 const JS_PLAIN: Handler = Handler { variant: "plain", client: "no timeout", ..JS_FETCH };
 const JS_GET: Handler = Handler { variant: "get", client: "GET", ..JS_FETCH };
 const JS_TWO: Handler = Handler { variant: "two", client: "two requests", ..JS_FETCH };
-/// Five batches of 10 fill the concurrency of [`FAST`], and eight of 50 fill that of [`SLOW`].
+/// The batch sizes divide the concurrency evenly. [`FAST`] has room for five batches of 10, and
+/// [`SLOW`] for eight batches of 50.
 const JS_BATCHES: Handler =
     Handler { variant: "batch", batch_size: Some(10), client: "batches of 10", ..JS_FETCH };
 const JS_LARGE_BATCHES: Handler =
@@ -52,7 +58,7 @@ const PYTHON_REDIS: Handler = Handler::new("python-redis", Language::Python, "re
 const RUST_FETCH: Handler = Handler::new("rust-fetch", Language::Rust, "no timeout");
 pub(crate) const RUST_EMPTY: Handler = Handler::new("rust-empty", Language::Rust, "empty");
 
-/// What calls the handler.
+/// The program that receives the messages and calls the handler.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Runner {
     Pumphouse,
@@ -62,9 +68,9 @@ pub(crate) enum Runner {
     WithoutIsolation,
     /// The program in the folder `workers` for the handler's language.
     Worker,
-    /// The same for Kafka, with one call at a time for each partition.
+    /// The plain worker for Kafka, limited to one call at a time for each partition.
     OrderedWorker,
-    /// workerd, which polls SQS with `fetch`.
+    /// Cloudflare's runtime workerd, which polls SQS with `fetch`.
     Workerd,
 }
 
@@ -85,7 +91,7 @@ pub(crate) enum Broker {
 }
 
 impl Broker {
-    /// Its key in the configuration.
+    /// The broker's key in a host's configuration.
     pub(crate) fn key(self) -> &'static str {
         match self {
             Self::Sqs => "sqs",
@@ -96,12 +102,14 @@ impl Broker {
         }
     }
 
-    /// The name of its script. `redis.mjs` is the service that handlers call.
+    /// The name of the broker's script in `servers`. For Redis, it isn't `redis.mjs`, because that
+    /// script is the service that handlers call.
     pub(crate) fn script(self) -> &'static str {
         if self == Self::Redis { "redis-streams" } else { self.key() }
     }
 
-    /// Its section's keys. The variable `BROKER_URL` has its endpoint too.
+    /// The TOML for the broker's section in a host's configuration. The host also gets the endpoint
+    /// in the environment variable `BROKER_URL`.
     pub(crate) fn section(self, endpoint: &str) -> String {
         match self {
             Self::Sqs => format!("endpoint = {endpoint:?}"),
@@ -126,12 +134,13 @@ impl Broker {
         }
     }
 
-    /// What a subscription must state about a queue that the broker's script has created.
+    /// Extra TOML for a subscription. On RabbitMQ, it must state the delivery limit of the queue
+    /// that the broker's script has created.
     pub(crate) fn native_keys(self) -> &'static str {
         if matches!(self, Self::Rabbitmq) { "native.delivery_limit = 20" } else { "" }
     }
 
-    /// The folder of its worker for Node, in `workers`.
+    /// The subfolder of `workers` that has the Node worker for this broker.
     pub(crate) fn node_worker(self) -> &'static str {
         if self == Self::Sqs { "node" } else { self.key() }
     }
@@ -145,7 +154,7 @@ pub(crate) enum Service {
 }
 
 impl Service {
-    /// The line that lets a handler reach it.
+    /// The line of TOML that lets a handler reach the service.
     pub(crate) fn grant(self, endpoint: &str) -> String {
         match self {
             Self::Https => format!(
@@ -170,7 +179,7 @@ pub(crate) struct Load {
     pub(crate) concurrency: u32,
 }
 
-/// With this concurrency, a host's configuration sets no limits.
+/// A host's default. For a load with this concurrency, the host's configuration sets no limits.
 pub(crate) const DEFAULT_CONCURRENCY: u32 = 16;
 
 pub(crate) const FAST: Load = Load {
@@ -195,7 +204,7 @@ impl Load {
     }
 }
 
-/// Describes a contestant.
+/// The description of a contestant, from which a `Contestant` is started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Entrant {
     pub(crate) runner: Runner,
@@ -204,7 +213,8 @@ pub(crate) struct Entrant {
 }
 
 impl Entrant {
-    /// Its counterpart with the baseline program, if it is Pumphouse with the default isolation.
+    /// The same contestant with the baseline program. `None` unless this one is Pumphouse with the
+    /// default isolation.
     pub(crate) fn baseline(self) -> Option<Self> {
         match self.runner {
             Runner::Pumphouse => Some(Self { runner: Runner::Baseline, ..self }),
@@ -236,12 +246,13 @@ impl fmt::Display for Entrant {
     }
 }
 
+/// The result that we aim for in a row. Ratios divide our rate by the other contestant's.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Target {
     None,
     /// Minimum ratio of the messages per second.
     Ratio(f64),
-    /// The same, with less processor time for each message than the worker.
+    /// Like `Ratio`, but we must also need less processor time per message than the worker.
     RatioWithLessCpu(f64),
     /// Minimum percentage of the possible messages per second.
     PercentOfPossible(f64),
@@ -271,15 +282,15 @@ pub(crate) enum Test {
 /// A row of the table of results.
 #[derive(Debug)]
 pub(crate) struct Row {
-    /// Selects it on the command line.
+    /// Selects the row on the command line.
     pub(crate) name: &'static str,
-    /// Its first cell.
+    /// The row's first cell.
     pub(crate) label: &'static str,
     pub(crate) test: Test,
 }
 
 impl Row {
-    /// The contestants whose throughput it needs.
+    /// The contestants whose throughput must be measured for this row.
     pub(crate) fn entrants(&self) -> Vec<Entrant> {
         match self.test {
             Test::Throughput { ours, theirs, .. } => vec![ours, theirs],
@@ -550,8 +561,9 @@ pub(crate) fn select(names: &[String]) -> Option<Vec<&'static Row>> {
     (are_known && !names.is_empty()).then(|| rows.collect())
 }
 
-/// Divides the rows' contestants into heats, whose members take turns with each other. Only rows
-/// that share a contestant share a heat, because waiting contestants poll the broker.
+/// Divides the rows' contestants into *heats*. All members of a heat run at the same time, and take
+/// turns at getting messages. Heats are kept small, because the waiting members poll the broker and
+/// so add load. Rows share a heat only if they share a contestant.
 pub(crate) fn heats(rows: &[&Row], has_baseline: bool) -> Vec<Vec<Entrant>> {
     let mut heats: Vec<Vec<Entrant>> = Vec::new();
     for row in rows {

@@ -1,4 +1,5 @@
-//! Controls a broker and a service, which are the scripts in the folder `servers`.
+//! Controls the broker that delivers the orders, and the service to which handlers send the orders'
+//! sums. Each is driven by a Node script in the folder `servers`.
 
 use std::any::Any;
 use std::ffi::OsStr;
@@ -22,9 +23,10 @@ const MAX_BATCH: u32 = 1_000;
 pub(crate) struct Counts {
     /// The service's clock.
     pub(crate) seconds: f64,
-    /// Answered requests, plus the part of their delay that open requests have behind them.
+    /// The number of answered requests. An open request counts by the fraction of its delay that
+    /// has passed.
     pub(crate) progress: f64,
-    /// Different orders with the right sum.
+    /// The number of distinct orders that have arrived with the right sum.
     pub(crate) orders: f64,
     pub(crate) invalid: f64,
     pub(crate) connections: f64,
@@ -36,7 +38,7 @@ pub(crate) struct Servers {
     kind: Broker,
     broker: Server,
     service: Server,
-    /// Runs while it is the service.
+    /// The Redis server, while handlers write to it instead of the HTTPS service.
     redis: Option<Redis>,
     queues: usize,
     /// The orders that were sent since the last reset.
@@ -70,7 +72,7 @@ impl Servers {
             Service::Redis if self.redis.is_none() => {
                 let redis = Runtime::new()?.block_on(Redis::start())?;
                 let url = format!("redis://127.0.0.1:{}", redis.service.port());
-                // The script uses the handler's client.
+                // The script imports ioredis from the handler's packages.
                 let client = setup.node_project(JS_REDIS)?;
                 self.service = Server::start(setup, "redis", &[client.as_os_str(), url.as_ref()])?;
                 self.redis = Some(redis);
@@ -129,7 +131,7 @@ impl Servers {
         Ok(self.sent.saturating_sub(arrived))
     }
 
-    /// Sends the orders that are missing for this backlog.
+    /// Sends as many orders as it takes to bring the backlog up to `backlog`.
     pub(crate) fn fill(&mut self, queue: &str, backlog: u32) -> Result<()> {
         let mut missing = backlog.saturating_sub(self.backlog()?);
         while missing > 0 {
@@ -140,8 +142,8 @@ impl Servers {
         Ok(())
     }
 
-    /// Takes back all waiting messages. If none is in flight, returns how many were deleted since
-    /// the last reset.
+    /// Removes all waiting messages. Returns how many messages the consumer has deleted since the
+    /// last reset, or `None` while some are still in flight.
     pub(crate) fn drain(&mut self) -> Result<Option<f64>> {
         Ok(self.broker.call("drain", Value::Null)?.as_f64())
     }
@@ -184,7 +186,7 @@ fn start_broker(setup: &Setup, kind: Broker) -> Result<Server> {
         Broker::Redis => Runtime::new()?.block_on(start_redis())?,
     };
 
-    // The script uses the worker's client.
+    // The script imports the broker's client library from the Node worker's packages.
     let worker = setup.node_worker(kind)?;
     let arguments = [worker.as_os_str()].into_iter().chain(addresses.iter().map(OsStr::new));
     let script = Server::start(setup, kind.script(), &Vec::from_iter(arguments))?;
@@ -240,7 +242,7 @@ struct Server {
     input: ChildStdin,
     output: BufReader<ChildStdout>,
     endpoint: String,
-    /// The server that it controls, if that is another process.
+    /// The server that the script controls, if that is another process.
     backend: Option<Backend>,
 }
 

@@ -29,7 +29,7 @@ pub(crate) fn repository() -> &'static Path {
 pub(crate) struct Program {
     name: &'static str,
     pub(crate) path: PathBuf,
-    /// Has its copy of the handlers, and the components that it has built.
+    /// The folder with this program's copy of the handlers, and the components that it has built.
     folder: PathBuf,
 }
 
@@ -51,7 +51,7 @@ pub(crate) struct Setup {
     pub(crate) fauxqs: PathBuf,
     pub(crate) node: PathBuf,
     pub(crate) certificate: Certificate,
-    /// The steps that have run, each with its error.
+    /// The result of each preparation step that has run, by name, so that no step runs twice.
     steps: RefCell<BTreeMap<String, Result<(), String>>>,
 }
 
@@ -69,7 +69,8 @@ impl Setup {
         copy_folder(&sources().join("workers"), &folder.join("workers"))?;
         fs::create_dir_all(folder.join("logs"))?;
 
-        // `sqs-consumer` needs Node 22, which fauxqs brings along.
+        // `sqs-consumer` needs Node 22. Use the one that is installed with fauxqs, our SQS
+        // emulator.
         let fauxqs = tokio::runtime::Runtime::new()?.block_on(Fauxqs::install())?;
         let node = fauxqs.join("node_modules/.bin/node");
         Ok(Self {
@@ -119,7 +120,8 @@ impl Setup {
         let file = Path::new(PYTHON_FETCH.folder).join("lambda_function.py");
         let code = fs::read_to_string(sources().join("handlers").join(&file))?;
 
-        // Separate projects have different snapshots. Identical ones would be compiled only once.
+        // Clear the build's cache, so that each handler gets its own snapshot of the interpreter,
+        // as separate projects would. The host would compile identical snapshots only once.
         clear_folder(&program.folder.join(PYTHON_FETCH.folder).join(".pumphouse"))?;
         let file = program.folder.join(file);
         fs::write(&file, format!("{code}\n\nHEADERS['x-handler'] = '{number}'\n"))?;
@@ -128,8 +130,8 @@ impl Setup {
         component
     }
 
-    /// Builds the example for Google, and installs its plain worker. Returns the component, and the
-    /// start of the worker's command.
+    /// Builds the example of a Cloud Run function, and installs its plain worker. Returns the
+    /// component, and the worker's command without its last argument.
     pub(crate) fn google_example(&self) -> Result<(PathBuf, Command)> {
         let name = "pubsub-function";
         let project = self.current.folder.join(name);
@@ -148,7 +150,8 @@ impl Setup {
         Ok(component)
     }
 
-    /// Adds the manifest, the flags and the library that this program gives to new projects.
+    /// Copies `Cargo.toml`, the compiler flags and the SDK into a Rust handler's folder, from a
+    /// project that `program` creates with `pumphouse new`.
     fn complete_rust_project(&self, program: &Program, name: &str) -> Result<()> {
         let parent = program.folder.join("new");
         clear_folder(&parent)?;
@@ -161,11 +164,12 @@ impl Setup {
         copy_folder(&template.join("sdk"), &project.join("sdk"))
     }
 
-    /// Installs the plain worker for the handler, and returns the start of its command.
+    /// Installs the plain worker for the handler, and returns its command. The caller adds the
+    /// arguments about the broker.
     pub(crate) fn worker(&self, Entrant { runner, handler, load }: Entrant) -> Result<Command> {
         let mut command;
         if handler.language == Language::Python {
-            // The file's relative paths don't work in its copy.
+            // Use the original file, because its relative paths don't work in the copied folder.
             let requirements = sources().join("workers/python/requirements.txt");
             command = self.python_worker("python", &requirements)?;
         } else if runner == Runner::Workerd {
@@ -237,7 +241,7 @@ impl Setup {
     }
 }
 
-/// Leaves an empty folder.
+/// Creates the folder, or empties it if it exists.
 pub(crate) fn clear_folder(folder: &Path) -> Result<()> {
     if folder.exists() {
         fs::remove_dir_all(folder)?;

@@ -18,9 +18,10 @@ const TENANTS: usize = 50;
 const QUICK_TENANTS: usize = 3;
 /// Each tenant gets this many messages, one per second.
 const MESSAGES: usize = 20;
-/// On a busy machine, the last ones may still wait at the end.
+/// The fraction of the messages that must be handled. On a busy machine, the last ones may still
+/// wait when the measurement ends.
 const MIN_HANDLED_SHARE: f64 = 0.9;
-/// The least that a worker with full batches can have.
+/// The Node worker receives batches of 10, so 10 is the lowest concurrency that it supports.
 const LOAD: Load = Load { concurrency: 10, ..FAST };
 
 pub(crate) fn measure(

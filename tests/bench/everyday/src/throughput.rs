@@ -1,5 +1,7 @@
-//! Measures messages per second. The contestants of one heat keep running, and take turns: only
-//! one has messages at a time.
+//! Measures messages per second.
+//!
+//! A *contestant* is a Pumphouse host or a plain worker, and a *heat* is a group of contestants to
+//! compare. All members of a heat keep running, and take *turns*: only one has messages at a time.
 
 use std::fmt;
 use std::thread::sleep;
@@ -13,16 +15,19 @@ use crate::rows::{Entrant, Language, Runner};
 use crate::servers::Servers;
 use crate::setup::Setup;
 
-/// The start of a turn isn't measured. A host may have stopped its idle worker since its last turn,
-/// so instances start again, and open their connections.
+/// The unmeasured time at the start of a turn. A host may have stopped its idle worker process
+/// since its last turn, so its instances must start again, and open their connections.
 const RAMP_UP: Duration = Duration::from_secs(3);
-/// The first turn doesn't count. For V8, its ramp-up is long enough to optimize the code.
+/// The ramp-up of a JavaScript worker's first turn, which doesn't count. It is long enough for V8
+/// to optimize the code.
 const V8_WARM_UP: Duration = Duration::from_secs(20);
 const MAX_MEASURED_TIME: Duration = Duration::from_secs(4);
 
-/// Publishing stops before a measurement, so that it isn't part of the broker's processor time.
+/// The number of messages in the queue when a measurement starts. Nothing is published during the
+/// measurement, so that publishing isn't part of the broker's processor time.
 const BACKLOG: u32 = 7_000;
-/// Kafka can't take records back, and the worker that keeps order would need long for the rest.
+/// A smaller backlog for the Kafka worker that keeps order. Kafka can't remove the leftover records
+/// after a turn, and this slow worker would take long to finish them.
 const ORDERED_BACKLOG: u32 = 3_000;
 /// A measurement ends early at this backlog, before a partition runs empty.
 const MIN_BACKLOG: u32 = 1_500;
@@ -51,7 +56,7 @@ impl fmt::Display for Round {
 #[derive(Debug, Default)]
 pub(crate) struct Figures {
     pub(crate) rounds: Vec<Round>,
-    /// Both include the warm-up.
+    /// This total and the next include the warm-up.
     pub(crate) messages: f64,
     pub(crate) connections: f64,
 }
@@ -71,7 +76,7 @@ pub(crate) fn median(values: impl Iterator<Item = f64>) -> Option<f64> {
 /// A contestant's figures, or `None` if it failed.
 pub(crate) type Outcome = (Entrant, Option<Figures>);
 
-/// A contestant that fails drops out, and the others continue.
+/// Measures all contestants of a heat. A contestant that fails drops out, and the others continue.
 pub(crate) fn measure(setup: &Setup, servers: &mut Servers, heat: &[Entrant]) -> Vec<Outcome> {
     let mut running: Vec<_> = heat
         .iter()
@@ -133,7 +138,8 @@ fn take_turn(
     }
     let after = contestant.sample(servers)?;
 
-    // Reading the packets takes a while, in which more messages pass.
+    // Reading the packet counts takes a while, in which more messages are handled. So divide by a
+    // new count of the messages, instead of the one in `after`.
     let packets = Packets::read(process, servers.broker_endpoint())?.since(&packets_before);
     let packets = packets as f64 / (servers.counts()?.progress - before.counts.progress);
     let memory_mib = contestant.process.memory_mib()?;

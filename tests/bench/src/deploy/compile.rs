@@ -1,4 +1,5 @@
-//! Measures how much a neighbour's calls slow down while the sandbox compiles ten components.
+//! Measures how much one tenant's calls slow down while the sandbox compiles ten components of
+//! other tenants.
 
 use std::fs;
 use std::ops::Range;
@@ -41,8 +42,8 @@ async fn measure(sandbox: &Sandbox, folder: &Path, options: &Options) -> Result<
         busy.extend(call_until(&version, || deploys.is_finished()).await?);
         deploys.await??;
 
-        // Measure the same time without compiling immediately afterwards, so that other load
-        // affects both alike.
+        // Now measure for equally long without compiling. Doing that right away lets other load on
+        // the machine affect both measurements alike.
         let end = Instant::now() + start.elapsed();
         quiet.extend(call_until(&version, || Instant::now() >= end).await?);
     }
@@ -51,7 +52,8 @@ async fn measure(sandbox: &Sandbox, folder: &Path, options: &Options) -> Result<
     Ok(Row::pair(LABEL, "ms", busy, quiet))
 }
 
-/// Each component has another tenant, so that they share no compiled code.
+/// Starts to load one component for each number, and returns a task that ends when all are loaded.
+/// Each belongs to a different tenant, so that they share no compiled code.
 fn start_deploys(
     sandbox: &Sandbox,
     folder: &Path,
@@ -73,7 +75,7 @@ fn start_deploys(
     }))
 }
 
-/// Makes one call after another until `is_done` returns true.
+/// Makes one call after another until `is_done` returns true. Returns the duration of each call.
 async fn call_until(
     version: &Arc<LoadedVersion>,
     mut is_done: impl FnMut() -> bool,

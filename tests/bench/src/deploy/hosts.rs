@@ -1,4 +1,5 @@
-//! Three hosts in this process. Each has its own disk, sandbox and compiler.
+//! Runs three hosts in this process for the deployment benchmark. They share a PostgreSQL store and
+//! an SQS queue. Each has its own state folder, sandbox and compiler.
 
 use std::fs;
 use std::net::{Ipv4Addr, TcpListener};

@@ -30,7 +30,9 @@ const DURATION: Duration = Duration::from_secs(40);
 const QUICK_QUIET_TIME: Duration = Duration::from_secs(1);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The times from publishing to acknowledgement.
+/// The results of all rounds. `busy` and `quiet` have each message's time from publishing to
+/// acknowledgement, with and without deployments. `changes` counts the deployments and rollbacks,
+/// and `changing` is the time that they took.
 #[derive(Default)]
 struct Measurements {
     busy: Vec<Duration>,
@@ -40,10 +42,11 @@ struct Measurements {
 }
 
 pub(crate) fn run(options: &Options) -> Result<Vec<Row>> {
-    // First, because the hosts don't stop properly.
+    // Run this measurement first. The hosts below aren't stopped properly, and could disturb it.
     let compiling = compile::run(options)?;
 
-    // Both acknowledge every message. The larger one has the size of a typical handler in Rust.
+    // Both components acknowledge every message. `conformance.wasm` has the size of a typical
+    // handler in Rust.
     let component = if options.quick {
         guests::component(guests::EMPTY)?
     } else {
@@ -83,7 +86,7 @@ fn measure(stream: &Stream, mut tenant: Tenant, options: &Options) -> Result<Mea
     Ok(measured)
 }
 
-/// Returns the number of changes.
+/// Deploys this many times, and then rolls back once. Returns the total number of changes.
 fn deploy_and_roll_back(tenant: &mut Tenant, deployments: usize) -> Result<usize> {
     for _ in 0..deployments {
         tenant.deploy()?;

@@ -17,7 +17,7 @@ pub(super) struct Stream {
     queue_url: String,
     interval: Duration,
     timer: Timer,
-    /// One for each message.
+    /// Gets each message's time from publishing to acknowledgement, or its error.
     results: Receiver<Result<Duration>>,
 }
 
@@ -32,7 +32,8 @@ impl Stream {
         &self.timer
     }
 
-    /// Returns the time from publishing to acknowledgement of each message.
+    /// Publishes messages until `is_done` returns true. Returns each message's time from publishing
+    /// to acknowledgement.
     ///
     /// It doesn't wait for one message before it publishes the next. Otherwise, a stall would delay
     /// only a single message, and no percentile would show it.

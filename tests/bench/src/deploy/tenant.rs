@@ -35,7 +35,8 @@ impl Tenant {
         Self { agent: config.build().into(), hosts, component, changes: 0 }
     }
 
-    /// Gives the component a new digest, so that every host must compile it.
+    /// Deploys the component with a new serial number. That changes its digest, so every host must
+    /// compile it.
     pub(super) fn deploy(&mut self) -> Result<()> {
         let bytes = with_serial_number(&self.component, self.changes)?;
         let path = format!("versions?digest={}", Digest::of(&bytes));
@@ -46,7 +47,8 @@ impl Tenant {
         self.change("rollback", "application/json", b"{}").context("rolling back")
     }
 
-    /// Returns when every host runs the version.
+    /// Posts a deployment or a rollback to the next host, and waits until every host runs the
+    /// resulting version.
     fn change(&mut self, path: &str, content_type: &str, body: &[u8]) -> Result<()> {
         let host = self.hosts.iter().cycle().nth(self.changes).context("no hosts")?;
         let request = self.agent.post(format!("{}/v1/handlers/{HANDLER}/{path}", host.url));
@@ -58,7 +60,8 @@ impl Tenant {
         self.hosts.iter().try_for_each(|host| self.wait_until_running(host, &entry.digest))
     }
 
-    /// Asks the host itself. The rollout would add a pause, because it waits for heartbeats.
+    /// Polls a host's own status until it runs this version. The API's status of the rollout would
+    /// report that later, because it waits for the hosts' heartbeats.
     fn wait_until_running(&self, host: &Api, digest: &Digest) -> Result<()> {
         let start = Instant::now();
         loop {

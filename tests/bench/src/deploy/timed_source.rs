@@ -13,7 +13,8 @@ use pumphouse_contract::ports::{
 };
 use pumphouse_contract::{Delivery, Receipt};
 
-/// Writes the time into the body of a message, and reads it again.
+/// Measures a message's age. It writes the time of publishing into the body, and reads it back
+/// later.
 #[derive(Clone)]
 pub(super) struct Timer {
     start: Instant,
@@ -25,13 +26,14 @@ impl Timer {
         Self { start: Instant::now(), results }
     }
 
-    /// It has 256 bytes, as in the other benchmarks.
+    /// Returns a body with the current time, padded to 256 bytes like the other benchmarks'
+    /// messages.
     pub(super) fn new_body(&self) -> String {
         format!("{:0256}", self.start.elapsed().as_micros())
     }
 
     pub(super) fn report(&self, result: Result<Duration>) {
-        // After an error, nobody reads the results.
+        // Sending fails if the benchmark has already ended with an error.
         let _ = self.results.send(result);
     }
 
@@ -44,7 +46,7 @@ impl Timer {
 pub(super) struct TimedSource {
     inner: Arc<dyn Source>,
     timer: Timer,
-    /// By receipt.
+    /// The body of each unacknowledged message, by its receipt.
     bodies: Mutex<HashMap<Bytes, Bytes>>,
 }
 

@@ -1,4 +1,5 @@
-//! Lets the host and the plain consumer take turns, and checks what each has published.
+//! Lets the host and a hand-written *plain consumer* take turns at handling the same messages. Each
+//! side must publish one *event* for each distinct message, and this module checks that.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -26,17 +27,17 @@ pub(super) struct Comparison<Q, H> {
     pub(super) name: String,
     /// The delay that a proxy adds to each of the server's replies.
     pub(super) delay: Duration,
-    /// `None` if no other process takes part.
+    /// The label for the server's row, such as `database`. `None` if there is no separate server.
     pub(super) server: Option<&'static str>,
     pub(super) host: RunningHost<Q>,
     pub(super) plain: Arc<PlainConsumer<Q, H>>,
 }
 
-/// The samples of one contender.
+/// The samples of one side, which is the host or the plain consumer.
 #[derive(Default)]
 struct Costs {
     consumer: Series,
-    /// These have the server's processor time instead.
+    /// The same samples, but with the server's processor time instead of the consumer's.
     server: Series,
 }
 
@@ -94,7 +95,8 @@ impl<Q: Queue, H: PlainHandler> Comparison<Q, H> {
         let (name, pair) = (&self.name, (&ours.consumer, &plain.consumer));
         let rate = |name| Row::versus(name, "/s", pair, RATE);
         if !self.delay.is_zero() {
-            // The processor time would include the proxy's.
+            // Report no processor time, because the delaying proxy runs in this process and would
+            // count.
             return vec![rate(format!("{name}, with network delay: messages"))];
         }
 
@@ -116,7 +118,8 @@ fn server_times() -> HashMap<i32, f64> {
     children::server_threads().filter_map(|id| Some((id, children::processor_time(id)?))).collect()
 }
 
-/// Empties the queue. Each different message must have one event, with its body and a separate key.
+/// Reads the events from `output`, and checks them. Each distinct message must have exactly one
+/// event with the same body, and no two events may share a key.
 async fn check_events<Q: Queue>(output: &Q, messages: &[Keyed]) -> Result<()> {
     let mut missing: HashSet<&str> = messages.iter().map(|message| &*message.body).collect();
     let mut keys = HashSet::new();

@@ -1,4 +1,5 @@
-//! Forwarding: each message's body is published to another queue.
+//! Compares a host with a hand-written consumer at forwarding: each message's body is published to
+//! another queue.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -25,7 +26,7 @@ const SQS_MESSAGES: usize = 3_000;
 const SQS_CONCURRENCY: Concurrency = Concurrency { loops: 8, batch_size: 10 };
 
 const EMBEDDED_MESSAGES: usize = 8_000;
-/// As much as a tenant may use by default.
+/// 128 messages at a time, which is a tenant's default limit.
 const EMBEDDED_CONCURRENCY: Concurrency = Concurrency { loops: 2, batch_size: 64 };
 
 pub(super) async fn on_sqs(folder: &Path, delay: Duration, options: &Options) -> Result<Vec<Row>> {
@@ -80,7 +81,7 @@ pub(super) async fn on_embedded(
     comparison.run(options, || new_messages(turn_size(options, EMBEDDED_MESSAGES))).await
 }
 
-/// The bodies differ, and have 256 bytes.
+/// Creates messages with random keys. Each body repeats its key to fill 256 bytes.
 fn new_messages(count: usize) -> Vec<Keyed> {
     let keys = (0..count).map(|_| format!("{:032x}", rand::random::<u128>()));
     keys.map(|key| Keyed { body: key.repeat(8), key }).collect()

@@ -1,4 +1,5 @@
-//! A host that runs for all turns of a comparison.
+//! Runs one host for a whole comparison with the hand-written consumer. The two take turns, and the
+//! host receives messages only during its own turns.
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -18,7 +19,7 @@ pub(super) struct RunningHost<Q> {
 }
 
 impl<Q: Queue> RunningHost<Q> {
-    /// Lets the handler publish to the route's output.
+    /// Starts a host whose handler may publish to the route's output queue.
     pub(super) async fn start(
         mut spec: HostSpec<'_>,
         component: &str,
@@ -41,7 +42,8 @@ impl<Q: Queue> RunningHost<Q> {
         Ok(Self { route, host, progress })
     }
 
-    /// Handles this number of messages. Returns the cost per message, including the worker's.
+    /// Lets the host handle this number of messages. Returns the cost per message, including the
+    /// processor time of its worker process.
     pub(super) async fn consume(&self, messages: usize) -> Result<Sample> {
         time_with_workers(messages, self.progress.run_turn(messages)).await
     }

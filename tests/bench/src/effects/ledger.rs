@@ -1,4 +1,5 @@
-//! The example `ledger`: each transfer changes two balances, adds an entry and publishes an event.
+//! Compares a host that runs the example `ledger` with a hand-written *plain consumer*. Each
+//! message is a transfer, which changes two balances, adds an entry and publishes an event.
 
 use std::fs;
 use std::path::Path;
@@ -25,17 +26,19 @@ use crate::report::Row;
 const SCHEMA: &str = include_str!("../../../../guests/examples/ledger/schema.sql");
 
 const TRANSFERS: usize = 1_500;
-/// A turn's last batch may wait for `batch.wait`. More transfers make that wait matter less.
+/// The number of transfers in one measurement with batches. It is larger, because the last batch
+/// may be incomplete and wait for `batch.wait`, which would distort a short measurement.
 const TRANSFERS_WITH_BATCHES: usize = 5_000;
 /// One message in this many repeats an earlier one.
 const DUPLICATE_INTERVAL: usize = 50;
 /// Enough to keep the connections busy while one batch is published and acknowledged.
 const CONCURRENCY: Concurrency = Concurrency { loops: 4, batch_size: 10 };
-/// The default of `max_connections`.
+/// The plain consumer gets as many connections as a host's `max_connections` allows by default.
 const CONNECTIONS: usize = 10;
 
 const ACCOUNTS: i64 = 10_000;
-/// They are spread out, because a transfer locks the lower account for longer.
+/// The accounts that most transfers pay into with `Accounts::Hot`. A transfer locks the account
+/// with the lower id first, and so for longer. These ids are spread out to cover both cases.
 const HOT_ACCOUNTS: [i64; 3] = [2_500, 5_000, 7_500];
 const HOT_SHARE: f64 = 0.9;
 
@@ -106,7 +109,7 @@ impl LedgerComparison {
         Ok(rows)
     }
 
-    /// The start of its rows' labels.
+    /// The start of the labels of this comparison's rows.
     fn name(self) -> String {
         let accounts = if self.accounts == Accounts::Hot { ", hot accounts" } else { "" };
         let batches = match self.batches {
@@ -172,7 +175,7 @@ impl LedgerComparison {
     }
 }
 
-/// Creates a role with its own database, and returns its URL.
+/// Creates a role with its own database, and fills in the accounts. Returns the database's URL.
 async fn create_ledger(address: &str, name: &str) -> Result<String> {
     let admin = Postgres::connect(&format!("postgres://postgres@{address}/postgres")).await?;
     admin.batch_execute(&format!("CREATE ROLE {name} LOGIN PASSWORD 'bench'")).await?;

@@ -34,7 +34,7 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Row>> {
     runtime::block_on(measure(options))
 }
 
-/// The ledger with batches.
+/// Runs the comparisons of the ledger that use batches.
 pub(crate) fn run_batches(options: &Options) -> Result<Vec<Row>> {
     let ledgers = [Batches::Host, Batches::Both].map(|batches| LedgerComparison {
         accounts: Accounts::Even,

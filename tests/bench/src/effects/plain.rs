@@ -1,5 +1,6 @@
-//! The baseline. Each of its loops receives a batch, handles its messages, publishes their
-//! events as a batch, and then acknowledges the batch while it starts the next one.
+//! The hand-written consumer that the host is compared with. Each of its loops receives a batch,
+//! handles the messages, and publishes the resulting events as a batch. It then acknowledges the
+//! messages while it starts the next batch.
 
 use std::sync::Arc;
 
@@ -12,7 +13,8 @@ use crate::measure::{Sample, time_callers};
 
 /// The hand-written form of a handler.
 pub(super) trait PlainHandler: Send + Sync + 'static {
-    /// Returns the events to publish. An event has the same key if its message is delivered again.
+    /// Returns the events to publish. If a message is delivered again, its event must get the same
+    /// key.
     fn handle(&self, batch: Vec<Received>) -> impl Future<Output = Result<Vec<Keyed>>> + Send;
 }
 
@@ -46,6 +48,7 @@ impl<Q: Queue, H: PlainHandler> PlainConsumer<Q, H> {
     async fn run(self: Arc<Self>, remaining: Arc<Semaphore>) -> Result<()> {
         let mut handled = Vec::new();
         loop {
+            // Each permit stands for a message that no loop has received yet.
             let max = remaining.forget_permits(self.concurrency.batch_size);
             if max == 0 {
                 return self.ack(handled).await;
@@ -56,7 +59,8 @@ impl<Q: Queue, H: PlainHandler> PlainConsumer<Q, H> {
         }
     }
 
-    /// Returns the receipts of the messages, once their events are confirmed.
+    /// Receives and handles one batch, and publishes its events. Returns the messages' receipts
+    /// once the broker has confirmed the events.
     async fn handle_batch(&self, max: usize) -> Result<Vec<Q::Receipt>> {
         let (batch, receipts) = self.route.input.receive(max).await?;
         if !batch.is_empty() {

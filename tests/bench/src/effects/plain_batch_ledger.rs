@@ -1,5 +1,9 @@
-//! The ledger for batches, written by hand. It runs the statements of the handler `ledger-batch`,
-//! prepared, in one transaction for each batch. Its marks work as in `plain_ledger.rs`.
+//! A hand-written consumer that does the same as the handler `ledger-batch`. It runs the same SQL
+//! as prepared statements, in one transaction for each batch.
+//!
+//! For each transfer, it also writes a *mark*: a row with the message's key and its event. A
+//! duplicate message finds the mark, so it moves no money, and only publishes the stored event
+//! again.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +35,7 @@ pub(super) struct PlainBatchLedger {
 }
 
 impl PlainBatchLedger {
-    /// Needs a connection for each batch that can be in progress.
+    /// `connections` must be at least the number of batches that can be in progress.
     pub(super) async fn connect(url: &str, connections: usize) -> Result<Self> {
         Postgres::connect(url).await?.batch_execute(CREATE_MARKS).await?;
 
@@ -45,7 +49,8 @@ impl PlainBatchLedger {
 
 impl PlainHandler for PlainBatchLedger {
     async fn handle(&self, batch: Vec<Received>) -> Result<Vec<Keyed>> {
-        // The map removes duplicates. It also sorts the marks, so that two batches can't deadlock.
+        // The map removes duplicates. It also sorts the keys, so that all batches insert their
+        // marks in the same order, and can't deadlock.
         let mut transfers = BTreeMap::new();
         for Received { message, .. } in batch {
             transfers.insert(message.key, Transfer::parse(&message.body)?);
@@ -86,7 +91,7 @@ impl Connection {
         let keys = Vec::from_iter(transfers.keys());
         let bodies = Vec::from_iter(transfers.values().map(Transfer::to_json));
 
-        // These two share a round trip.
+        // Send `BEGIN` and the insert together, to save a round trip.
         let insert_marks = async { client.query(&self.insert_marks, &[&keys, &bodies]).await };
         let ((), inserted) = try_join(client.batch_execute("BEGIN"), insert_marks).await?;
 

@@ -1,5 +1,8 @@
-//! The ledger, written by hand. It runs the example's statements, prepared, in one transaction for
-//! each message. It also writes a mark with the event, which a duplicate publishes again.
+//! A hand-written consumer that does the same as the example `ledger`. It runs the same SQL as
+//! prepared statements, in one transaction for each message.
+//!
+//! It also writes a *mark*: a row with the message's key and its event. A duplicate message finds
+//! the mark, so it moves no money, and only publishes the stored event again.
 
 use anyhow::{Context, Result, ensure};
 use futures_util::future::{try_join, try_join_all};
@@ -17,7 +20,8 @@ pub(super) const CREATE_MARKS: &str = r#"
     CREATE TABLE marks (key text COLLATE "C" PRIMARY KEY, expires_at timestamptz, event text);
     CREATE INDEX ON marks (expires_at)"#;
 
-/// Unlike a host, this consumer knows the event in advance, so it writes the mark only once.
+/// Unlike a host, this consumer knows the event before it handles the message. So it writes the
+/// mark with one statement, and needn't add the event later.
 const INSERT_MARK: &str =
     "INSERT INTO marks VALUES ($1, now() + interval '1 day', $2) ON CONFLICT DO NOTHING";
 const READ_MARK: &str = "SELECT event FROM marks WHERE key = $1";
@@ -102,7 +106,7 @@ impl Connection {
         })
     }
 
-    /// Returns the event.
+    /// Applies the transfer, and tries again after a deadlock. Returns the event to publish.
     async fn apply_with_retries(&self, key: &str, transfer: &Transfer) -> Result<String> {
         loop {
             let error = match self.apply(key, transfer).await {
@@ -121,7 +125,7 @@ impl Connection {
     async fn apply(&self, key: &str, transfer: &Transfer) -> Result<String> {
         let (client, mut event) = (&self.client, transfer.to_json());
 
-        // These two share a round trip.
+        // Send `BEGIN` and the insert together, to save a round trip.
         let insert_mark = async { client.execute(&self.insert_mark, &[&key, &event]).await };
         let ((), inserted) = try_join(client.batch_execute("BEGIN"), insert_mark).await?;
 
@@ -136,6 +140,7 @@ impl Connection {
 
     async fn move_money(&self, Transfer { id, from, to, amount }: &Transfer) -> Result<()> {
         let mut changes = [(*from, -amount), (*to, *amount)];
+        // Lock the accounts in the order of their ids, to avoid deadlocks.
         changes.sort_unstable();
         for (account, change) in changes {
             let updated = self.client.execute(&self.update_balance, &[&change, &account]).await?;

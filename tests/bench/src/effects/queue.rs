@@ -1,4 +1,5 @@
-//! What the plain consumer and the checks need from a queue, and the embedded broker's form of it.
+//! The trait `Queue`, through which the hand-written consumer and the benchmark's checks use a
+//! broker, and its implementation for the embedded broker.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,7 +46,7 @@ pub(super) trait Queue: Send + Sync + 'static {
     fn ack(&self, receipts: Vec<Self::Receipt>) -> impl Future<Output = Result<()>> + Send;
 }
 
-/// The queues of one contender.
+/// The two queues of one side, which is the host or the hand-written consumer.
 pub(super) struct Route<Q> {
     pub(super) input: Q,
     pub(super) output: Q,
@@ -82,7 +83,7 @@ impl Queue for EmbeddedQueue {
         format!(r#"{{ embedded.queue = "{}" }}"#, self.name)
     }
 
-    /// Concurrent publishes share a commit.
+    /// Publishes all messages concurrently, so that the broker stores them with one commit.
     async fn publish(&self, messages: Vec<Keyed>) -> Result<()> {
         let publishes = messages.into_iter().map(|Keyed { key, body }| {
             self.sink.publish(Outgoing {

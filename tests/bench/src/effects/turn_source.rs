@@ -1,5 +1,6 @@
-//! A source that delivers only during the host's turn. Pausing the subscription wouldn't do: its
-//! long polls would take the next turn's messages before the time starts.
+//! The host and a hand-written consumer take turns. This source delivers messages only during the
+//! host's turn. Pausing the subscription between turns wouldn't be enough: its open long polls
+//! would receive the next turn's messages before the measurement starts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +14,8 @@ use pumphouse_contract::{Delivery, Receipt};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-/// Both semaphores have a permit for each message.
+/// The progress of a turn. `to_receive` has a permit for each message that the host may still
+/// receive, and `acknowledged` has one for each message that it has acknowledged.
 pub(super) struct Progress {
     to_receive: Semaphore,
     acknowledged: Semaphore,
@@ -75,6 +77,7 @@ impl Source for TurnSource {
 
             let settled = || actions.iter().zip(&results).filter(|(_, result)| result.is_ok());
             let acks = settled().filter(|(action, _)| **action == Action::Remove).count();
+            // A message that goes back to its queue must be received again.
             self.progress.to_receive.add_permits(settled().count() - acks);
             self.progress.acknowledged.add_permits(acks);
             results

@@ -17,8 +17,8 @@ pub(super) async fn client(endpoint: &str) -> Result<Subscriber> {
 }
 
 /// Handles and acknowledges all messages. Returns the cost per message. The measurement includes
-/// the shutdown, because the library doesn't report earlier whether the acknowledgements were
-/// answered.
+/// the subscriber's shutdown, because only that tells us that the server has got all
+/// acknowledgements.
 pub(super) async fn consume(
     client: &Subscriber,
     subscription: &str,
@@ -45,7 +45,7 @@ async fn take(stream: &mut MessageStream, messages: usize) -> Result<()> {
     Ok(())
 }
 
-/// Copies the message, because a guest gets a copy too.
+/// Copies the message for a fair comparison, because the host copies it into the sandbox too.
 fn handle(message: &Message) -> Outcome {
     let copies = (message.message_id.clone(), message.attributes.clone(), message.data.to_vec());
     std::hint::black_box(copies);

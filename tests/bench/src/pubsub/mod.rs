@@ -1,5 +1,6 @@
-//! Compares a host on Pub/Sub with other consumers, on the same emulator: pulling with a plain
-//! pull loop, and streaming with the subscriber of Google's library.
+//! Compares a host on Pub/Sub with two other consumers, on the same emulator. In pull mode, the
+//! other consumer is a hand-written loop. In streaming mode, it is the subscriber of Google's
+//! library.
 
 mod library;
 mod plain;
@@ -20,7 +21,7 @@ use crate::report::Row;
 use crate::runtime;
 use crate::turns::{Turn, take_turns};
 
-/// The emulator's pulls get slower with more waiting messages.
+/// Few messages, because the emulator's pulls get slower with more waiting messages.
 const PULL_MESSAGES: usize = 5_000;
 /// The emulator pushes only a hundred messages every 50 ms, so more messages would only take
 /// longer.
@@ -65,7 +66,8 @@ async fn compare_streaming(server: &Server, options: &Options) -> Result<Vec<Row
     let run_turn = async |turn: Turn| {
         let names = server.create_filled(&format!("stream-{turn}"), LEASE, messages).await?;
         let sample = if turn.is_host() {
-            // The emulator ignores a stream's limits and pushes all its messages.
+            // The emulator ignores a stream's limits and pushes all its messages, so the host needs
+            // room to buffer them all.
             let keys =
                 format!("subscription = '{}', max_buffered = {messages}", names.subscription);
             run_host(server, folder.path(), &keys, messages).await?
@@ -78,7 +80,7 @@ async fn compare_streaming(server: &Server, options: &Options) -> Result<Vec<Row
     take_turns("Pub/Sub, stream", options, run_turn).await
 }
 
-/// `keys` are those of `source.pubsub`.
+/// Measures a new host. `keys` is the TOML inside its `source.pubsub`.
 async fn run_host(server: &Server, folder: &Path, keys: &str, messages: usize) -> Result<Sample> {
     let host = HostSpec {
         folder,

@@ -22,11 +22,11 @@ use super::BATCH;
 use super::server::connect;
 use crate::measure::{ROUND_TIMEOUT, Sample, Stopwatch};
 
-/// The deadline of a pull. The emulator uses it too: it answers an empty pull one second earlier.
+/// The deadline of a pull. If there are no messages, the emulator answers one second before it.
 const WAIT: Duration = Duration::from_secs(2);
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
-/// Uses two connections like the product, so that acknowledgements never wait for the answer to a
+/// Uses two connections, as the host does, so that acknowledgements never wait for the answer to a
 /// pull.
 #[derive(Clone)]
 pub(super) struct Client {
@@ -118,7 +118,7 @@ impl Consumer {
     }
 }
 
-/// Copies the message, because a guest gets a copy too.
+/// Copies the message for a fair comparison, because the host copies it into the sandbox too.
 async fn handle(received: &ReceivedMessage) -> Outcome {
     let copies = received.message.as_ref().map(|message| {
         (message.message_id.clone(), message.attributes.clone(), message.data.to_vec())

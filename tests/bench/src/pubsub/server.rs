@@ -98,7 +98,7 @@ impl Server {
     }
 }
 
-/// Connects with the same options as the product.
+/// Connects with the same options as the host.
 pub(super) async fn connect(endpoint: &str) -> Result<Channel> {
     Ok(Endpoint::from_shared(endpoint.to_owned())?.tcp_nodelay(true).connect().await?)
 }

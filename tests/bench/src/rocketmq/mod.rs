@@ -1,5 +1,5 @@
-//! Compares a host on RocketMQ with a plain pop loop that uses the same client, on the same
-//! broker.
+//! Compares a host on RocketMQ with a hand-written consumer that uses the same client library, on
+//! the same broker. A *pop* is RocketMQ's request to receive messages.
 
 mod plain;
 mod server;
@@ -44,8 +44,8 @@ const NORMAL: Scenario = Scenario {
     concurrency: 256,
 };
 
-/// Pops one message at a time like the pump. With several messages of a queue in one answer,
-/// releasing the first would also increase the delivery counts of the others.
+/// Pops one message at a time, as the host does on a FIFO topic. If a pop returned several messages
+/// of one queue, retrying the first would also increase the delivery counts of the others.
 const FIFO: Scenario = Scenario {
     name: "RocketMQ, FIFO topic",
     kind: Kind::Fifo,

@@ -1,5 +1,6 @@
-//! A good consumer as a developer would write it by hand with the client. Several loops pop a
-//! batch, handle its messages concurrently, and acknowledge them with concurrent requests.
+//! A good consumer as a developer would write it by hand with RocketMQ's client. Several loops
+//! *pop* (receive) a batch, handle its messages concurrently, and acknowledge them with concurrent
+//! requests.
 //!
 //! A client handle allows only one request at a time, so each request in progress uses its own
 //! handle.
@@ -34,9 +35,9 @@ use crate::measure::{ROUND_TIMEOUT, Sample, Stopwatch};
 const WAIT: Duration = Duration::from_secs(1);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
-/// Number of threads of the client, the same as in the product.
+/// The number of the client's threads, the same as in the host.
 const THREADS: usize = 2;
-/// Separates this client from the product's client in the same process.
+/// Separates this client from the host's client in the same process.
 const DOMAIN: u64 = 2;
 
 /// The client and its unused handles.
@@ -272,7 +273,7 @@ impl Consumer {
     }
 }
 
-/// Copies the message, because a guest gets a copy too.
+/// Copies the message for a fair comparison, because the host copies it into the sandbox too.
 async fn handle(message: &MessageExt) -> Outcome {
     let body = message.body().map(|body| body.to_vec());
     std::hint::black_box((message.msg_id().clone(), message.properties().clone(), body));

@@ -75,6 +75,8 @@ impl Server {
             let group = topic.is_ordered().then(|| format!("{queue}-{}", number % GROUPS));
             append(&mut body, &id, group.as_deref());
         }
+        // RocketMQ's compact header names its fields with letters. `a` is the producer group, `b`
+        // the topic, `e` the queue and `g` the time. `m` marks a batch, and the rest are defaults.
         let fields = [
             ("a", "bench"),
             ("b", &topic.name),
@@ -95,7 +97,8 @@ impl Server {
     }
 }
 
-/// Appends one message to a batch. Each part follows its length.
+/// Appends one message to a batch, in RocketMQ's binary format. The message, its body and its
+/// properties each start with their length.
 fn append(batch: &mut BytesMut, id: &str, group: Option<&str>) {
     let (name, value) = message::HEADER;
     let mut properties = format!("{name}\u{1}{value}\u{2}UNIQ_KEY\u{1}{id}\u{2}");

@@ -1,6 +1,6 @@
 //! A good consumer as a developer would write it by hand. Several loops receive ten messages each,
-//! handle them concurrently, and delete them in one request. It also requests the message
-//! attributes and the delivery count.
+//! handle them concurrently, and delete them in one request. Like the host, it asks for each
+//! message's attributes and delivery count.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -97,7 +97,7 @@ impl Consumer {
     }
 }
 
-/// Copies the message, because a guest gets a copy too.
+/// Copies the message for a fair comparison, because the host copies it into the sandbox too.
 async fn handle(message: &Message) -> Outcome {
     let copies = (
         message.message_id.clone(),

@@ -37,7 +37,7 @@ impl Server {
         format!("sqs = {{ region = '{REGION}', endpoint = '{}' }}", self.endpoint())
     }
 
-    /// The brokers of a host that can sign in.
+    /// The brokers for a host, including SQS with credentials for this server.
     pub(crate) fn brokers() -> Brokers {
         let credentials = Some(Credentials::new(KEY, KEY, None, None, "test"));
         host::brokers().with(SqsBroker { credentials })

@@ -1,4 +1,8 @@
-//! Measures what messages and idle hosts cost the shared store, and estimates its limits from that.
+//! Measures the work that messages and idle hosts cause in the store, the PostgreSQL database that
+//! hosts share. Estimates the store's limits from that.
+//!
+//! A subscription with `deduplicate` writes a *mark* to the store for each handled message. The
+//! store *purges* marks when they have expired.
 
 mod server;
 
@@ -23,9 +27,10 @@ const HIGH_CONCURRENCY: usize = 256;
 const MESSAGES: usize = 50_000;
 const QUICK_MESSAGES: usize = 1_000;
 const SERIAL_MESSAGES: usize = 1_000;
-/// So few that most of them change different pages.
+/// After a checkpoint, the first change to a page writes the whole page to the WAL. With so few
+/// messages, most change different pages, as they would in a large table.
 const MESSAGES_AFTER_CHECKPOINT: usize = 250;
-/// Includes one purge.
+/// How long to measure an idle host. That time includes one purge.
 const IDLE_SECONDS: usize = 30;
 const POLL: Duration = Duration::from_millis(100);
 
@@ -82,11 +87,12 @@ struct Bench {
 }
 
 impl Bench {
-    /// Returns the server's work for each second.
+    /// Runs a host without messages, and returns the server's work for each second.
     async fn idle(&self, seconds: usize) -> Result<Work> {
         let host = self.start_host(0, HIGH_CONCURRENCY, DEDUPLICATION).await?;
         host.resume().await?;
-        // Starts between two heartbeats, after the host has opened its connections.
+        // Start measuring between two of the host's heartbeats, after it has opened its
+        // connections.
         sleep(Duration::from_millis(1_500)).await;
 
         let before = self.server.counters().await?;
@@ -96,7 +102,7 @@ impl Bench {
         Ok(work)
     }
 
-    /// Returns the server's work for each message.
+    /// Lets a host handle messages, and returns the server's work for each message.
     async fn handle(&self, messages: usize, concurrency: usize, settings: &str) -> Result<Work> {
         let host = self.start_host(messages, concurrency, settings).await?;
         let before = self.server.counters().await?;
@@ -124,7 +130,7 @@ impl Bench {
     }
 }
 
-/// Its key is a random number of 128 bits, like a UUID.
+/// A message whose idempotency key is a random number of 128 bits, like a UUID.
 fn new_message() -> Outgoing {
     let key = HeaderValue::from(format!("{:032x}", rand::random::<u128>()).as_str());
     Outgoing { headers: [("idempotency-key", key)].into_iter().collect(), ..message::outgoing() }
@@ -136,7 +142,7 @@ async fn remove_marks(server: &Server) -> Result<Work> {
     server.execute("VACUUM ANALYZE pumphouse.keys").await?;
     let (marks, client) = (server.number(KEYS).await?, server.connect().await?);
 
-    // A store purges when it opens.
+    // Opening a store starts a purge.
     let before = server.counters().await?;
     let _store = server.open_store().await?;
     let purged = async {

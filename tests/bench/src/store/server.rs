@@ -30,7 +30,7 @@ const QUIET_TIME: Duration = Duration::from_millis(100);
 
 pub(super) struct Server {
     url: String,
-    /// Its statements and its processor time don't count.
+    /// The connection through which we measure. Its own statements and processor time don't count.
     observer: Client,
     _postgres: Postgres,
 }
@@ -107,7 +107,8 @@ impl Server {
         Ok(Counters { statements: row.try_get(0)?, wal_bytes: row.try_get(1)?, cpu_by_process })
     }
 
-    /// Divides the work by `units`. The connections that did it must still be open.
+    /// Returns the server's work since `before`, divided by `units`. The connections that did the
+    /// work must still be open, because we read the processor time from their processes.
     pub(super) async fn work_since(&self, before: &Counters, units: usize) -> Result<Work> {
         let (now, units) = (self.counters().await?, units as f64);
         let earlier = |id| before.cpu_by_process.get(id).copied().unwrap_or(0.0);

@@ -1,5 +1,6 @@
-//! Measures whether a backlog makes a message dearer. An empty Rust handler gets the first messages
-//! of a short queue, and then those of a long one.
+//! Measures whether a message costs more processor time if a long backlog waits behind it. An empty
+//! Rust handler gets the first messages of a short queue, and then the first messages of a long
+//! one.
 
 mod queues;
 
@@ -15,12 +16,15 @@ use self::queues::{Backlog, Server};
 use crate::embedded::{TENANT, acks, handle_first_message, set_paused};
 use crate::report::{Cells, verdict};
 
+/// How many messages are measured. `SHORT` and `LONG` are the lengths of the two queues.
 const HANDLED: usize = 5_000;
 const SHORT: usize = 10_000;
 const LONG: usize = 1_000_000;
+/// How many messages at the front of a queue share one ordering key.
 const HOT: usize = 2_000;
-/// `--quick` divides these numbers.
+/// `--quick` divides the four numbers above by this.
 const QUICK_DIVISOR: usize = 100;
+/// The target: a message from the long queue may cost at most this many times as much.
 const MAX_RATIO: f64 = 2.0;
 
 const SUBSCRIPTION: &str = "backlog";
@@ -30,7 +34,7 @@ const MIN_POLL_INTERVAL: Duration = Duration::from_millis(20);
 const QUIET_SHARE: f64 = 0.1;
 const MAX_SECONDS_UNTIL_QUIET: usize = 30;
 
-/// The times are for one message.
+/// The result for one queue. The processor times are per message.
 #[derive(Debug)]
 struct Turn {
     host_micros: f64,
@@ -79,7 +83,8 @@ fn compare(short: &Turn, long: &Turn) -> Cells {
     ]
 }
 
-/// A first host creates the queue. The pause outlasts it, so the next host's start isn't measured.
+/// Runs a host briefly, to create the queue and pause its subscription. The pause is stored, so the
+/// measured host starts paused, and its start isn't part of the measurement.
 fn prepare_paused_host(server: &Server, queue: &str) -> Result<TestEnv> {
     let mut env = TestEnv::new(&format!(
         "{TENANT}\n[subscriptions.{SUBSCRIPTION}]\n\
@@ -94,7 +99,8 @@ fn prepare_paused_host(server: &Server, queue: &str) -> Result<TestEnv> {
     Ok(env)
 }
 
-/// A broker goes on writing after it has confirmed the messages.
+/// Waits until the broker is nearly idle. A broker goes on writing to disk after it has confirmed
+/// the messages, and that work must not be measured.
 fn wait_until_quiet(server: &Server) -> Result<()> {
     for _ in 0..MAX_SECONDS_UNTIL_QUIET {
         let before = server.cpu_seconds()?;
@@ -108,7 +114,8 @@ fn wait_until_quiet(server: &Server) -> Result<()> {
 
 fn handle(env: &TestEnv, server: &Server, messages: usize) -> Result<Turn> {
     let host = env.start();
-    // Starts the worker, through another subscription.
+    // Send a message through another subscription, so that the tenant's worker process is running
+    // before the measurement.
     handle_first_message(env, &host)?;
     ensure!(acks(&host, SUBSCRIPTION) == 0.0, "the subscription isn't paused");
 
@@ -123,11 +130,12 @@ fn handle(env: &TestEnv, server: &Server, messages: usize) -> Result<Turn> {
     })
 }
 
-/// Waits for at least this many messages. Returns their number, and the most memory that it saw.
+/// Waits until the host has acknowledged at least this many messages. Returns how many it has
+/// acknowledged, and its peak memory in bytes.
 fn watch(host: &Host, messages: usize) -> Result<(f64, u64)> {
     let (started, mut peak_bytes) = (Instant::now(), 0);
     loop {
-        // Each poll takes processor time from the host.
+        // Poll less often as time passes, because each poll costs the host processor time.
         sleep(MIN_POLL_INTERVAL.max(started.elapsed() / 20));
         peak_bytes = host.memory_with_workers().max(peak_bytes);
         let handled = acks(host, SUBSCRIPTION);

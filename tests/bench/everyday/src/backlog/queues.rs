@@ -1,4 +1,5 @@
-//! Starts a broker, and fills its queues without the host.
+//! Starts a broker for the backlog benchmark, and fills its queues directly, without the host. Each
+//! queue is filled in the way that is hardest for its broker.
 
 use std::time::Duration;
 
@@ -12,7 +13,8 @@ use super::TIMEOUT;
 use crate::embedded::BODY_BYTES;
 use crate::rows::Broker;
 
-/// The keys after the hot one. With so few, no receive can fill its batch.
+/// The number of ordering keys among the messages behind the hot key. With so few keys, no receive
+/// can fill its batch.
 const KEYS: usize = 10;
 /// Kafka's client buffers each partition, so the hard case has records in many of them.
 const KAFKA_KEYS: usize = 1_000;
@@ -33,7 +35,7 @@ pub(crate) enum Kind {
 pub(super) struct Backlog {
     pub(super) queue: &'static str,
     pub(super) messages: usize,
-    /// The first messages, which all have one key.
+    /// How many messages at the front of the queue share one ordering key, the *hot* key.
     pub(super) hot: usize,
 }
 
@@ -86,7 +88,7 @@ impl Server {
         self.process.map_or(Some(0.0), cpu_seconds).context("the broker has ended")
     }
 
-    /// A subscription's `source`, followed by the broker's section.
+    /// Returns TOML with a subscription's `source`, followed by the broker's section.
     pub(super) fn configuration(&self, queue: &str) -> String {
         let broker = match self.backend {
             Backend::Embedded => return format!("source.embedded.queue = '{queue}'"),
@@ -103,7 +105,8 @@ impl Server {
         format!("source = {source}\n[{key}]\nprovision = 'create'\n{section}")
     }
 
-    /// The host can create the other brokers' queues, but can't choose the number of partitions.
+    /// Creates the topic if the broker is Kafka, because the host can't choose the number of
+    /// partitions. On other brokers, the host creates the queue.
     pub(super) async fn create_topic(&self, name: &str) -> Result<()> {
         if let Backend::Kafka(server) = &self.backend {
             server.create_topic(name, PARTITIONS, serde_json::json!({})).await?;
@@ -148,7 +151,7 @@ async fn fill_pgmq(url: &str, Backlog { queue, messages, hot }: Backlog, body: &
             jsonb_build_object('x-pgmq-group', CASE WHEN n <= {hot} THEN 'hot' ELSE (n % {KEYS})::text END)
         FROM generate_series(1, {messages}) AS n"#
     );
-    // Otherwise the server would do the other two during the measurement.
+    // Vacuum and checkpoint now, or the server would do both during the measurement.
     let client = Postgres::connect(url).await?;
     for statement in [&insert, "VACUUM ANALYZE", "CHECKPOINT"] {
         client.batch_execute(statement).await?;
@@ -156,7 +159,8 @@ async fn fill_pgmq(url: &str, Backlog { queue, messages, hot }: Backlog, body: &
     Ok(())
 }
 
-/// Publishes within the server. RabbitMQ keeps no order by key.
+/// Publishes with Erlang code that runs inside the server. There are no keys, because RabbitMQ
+/// keeps no order by key.
 async fn fill_rabbitmq(
     server: &RabbitMq,
     Backlog { queue, messages, .. }: Backlog,
@@ -193,8 +197,10 @@ async fn fill_kafka(
     Ok(())
 }
 
-/// Redis keeps no order by key. Its hard case is many deferred entries, because each search for due
-/// ones reads them all. An entry that the consumer `pumphouse` has just read is a deferred one.
+/// Fills a stream, and makes a tenth of its entries look as if they wait for a retry. That is the
+/// hard case for Redis, because each search for due retries reads them all. The host takes an entry
+/// for a waiting one if the consumer `pumphouse` has just read it. There are no keys, because Redis
+/// keeps no order by key.
 async fn fill_redis(
     server: &Service,
     Backlog { queue, messages, .. }: Backlog,

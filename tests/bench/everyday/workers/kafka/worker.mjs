@@ -10,7 +10,8 @@ const consumer = new Kafka({ brokers: [address] }).consumer({ groupId: topic, ma
 
 const handle = (message) => handler({ Records: [{ messageId: message.offset, body: message.value.toString() }] });
 
-// Each partition has its share of the concurrency. The shares add up to exactly that number.
+// Handles one partition's batch, with that partition's share of the concurrency. Adding the partition's number before
+// the division spreads the remainder, so the shares add up to exactly `concurrency`.
 async function eachBatch({ batch }) {
   const messages = batch.messages.values();
   const work = async () => {

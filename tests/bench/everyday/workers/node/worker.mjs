@@ -17,7 +17,7 @@ async function handleMessageBatch(messages) {
   return messages;
 }
 
-// A consumer has one batch in flight.
+// A consumer has only one batch in flight, so start as many consumers as the concurrency needs.
 for (let inFlight = 0; inFlight < Number(concurrency); inFlight += BATCH) {
   const queueUrl = `${endpoint}/000000000000/${queue}`;
   const consumer = Consumer.create({ sqs, queueUrl, batchSize: BATCH, handleMessageBatch });

@@ -52,7 +52,8 @@ def consume():
         os._exit(1)
 
 
-# Each of these threads has one batch in flight. The pool takes no more work once the main thread has ended.
+# Each of these threads has one batch in flight. The main thread consumes too, because the pool would refuse work once
+# the main thread has ended.
 for _ in range(concurrency // BATCH - 1):
     threading.Thread(target=consume).start()
 consume()
