@@ -7,7 +7,7 @@ use parking_lot::{Mutex, MutexGuard};
 use pumphouse_contract::ports::{self, Batch, BatchCall, BoxFuture, Handler, Version};
 use pumphouse_contract::{Fault, Outcome};
 
-/// A finished call, for one of its messages.
+/// A finished call. A call for a batch is recorded once for each of its messages.
 #[derive(Debug, Clone)]
 pub(crate) struct Call {
     /// The id of the message.

@@ -1,4 +1,6 @@
-//! The trial of a guest that may publish, and may have a database on the server of the host's store.
+//! Tests a hostile handler (a *guest*) that may publish messages, and may have a database. That
+//! database is on the same PostgreSQL server as the host's own store, which the guest must not
+//! reach.
 
 use std::sync::Arc;
 
@@ -16,19 +18,21 @@ use crate::row::{Row, body};
 use crate::subscription::{DEAD, GRANTED, INVALID, TestSubscription, WAIT_TIMEOUT, wait_until};
 use crate::trial::check_next_succeeds;
 
-/// The subscription's `deduplicate` has this scope, and each message has the key `STEP.COPY`.
+/// The scope under which the subscription records handled messages for deduplication. A message's
+/// key is `STEP.COPY`: the number of its step in the attack, and its number within that step.
 pub(crate) const SCOPE: &str = "hostile";
 const KEY: &str = "step";
 
 pub(crate) struct Attack {
     /// `None` if the guest has no database.
     pub(crate) role: Option<Role>,
-    /// Scripts for the guest `conformance`, and how they must end. One follows the other.
+    /// The steps, in order. Each is a script for the guest `conformance`, which does what its
+    /// message says, and the way in which the message must end.
     pub(crate) steps: Vec<(Value, End)>,
 }
 
 pub(crate) struct Role {
-    /// What an administrator runs first. `@role` stands for the role's name.
+    /// SQL that an administrator runs before the attack. `@role` stands for the role's name.
     pub(crate) setup: &'static str,
     pub(crate) max_connections: usize,
     pub(crate) allow_store_server: bool,
@@ -36,7 +40,7 @@ pub(crate) struct Role {
 }
 
 impl Default for Role {
-    /// With one connection, so that each call gets that of the previous one.
+    /// Allows only one connection, so that each call reuses the connection of the previous call.
     fn default() -> Self {
         Self {
             setup: "",
@@ -49,7 +53,8 @@ impl Default for Role {
 
 #[derive(Clone, Copy)]
 pub(crate) enum End {
-    /// This many copies are sent together. The handler acknowledges each, and none is rejected.
+    /// The test sends the message this many times at once. The handler acknowledges each, and none
+    /// is rejected.
     Acked(usize),
     /// The message is dead-lettered, and the reason contains this text.
     Dead(&'static str),
@@ -149,7 +154,8 @@ async fn open_database(server: &Postgres, row: &Row, role: &Role) -> Result<Arc<
         max_connections: role.max_connections,
         allow_store_server: role.allow_store_server,
         transactions: role.transactions,
-        // On a busy machine, the row's deadline would let the server end healthy transactions.
+        // Use a long deadline here. With the row's short one, a busy machine could make the server
+        // end healthy transactions.
         deadline: WAIT_TIMEOUT,
     }))
 }

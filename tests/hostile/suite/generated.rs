@@ -25,7 +25,8 @@ pub(crate) fn honest() -> Result<Vec<u8>> {
     Ok(wat::parse_str(wrap_in_handler(&read_wat("handlers/ack")?)?)?)
 }
 
-/// The honest handler with other bytes, so that no cache contains it.
+/// The honest handler with `salt` in a custom section, so that no cache has it, and it must be
+/// compiled.
 pub(crate) fn salted(salt: u64) -> Result<Vec<u8>> {
     Ok([honest()?, binary::custom("salt", &salt.to_le_bytes())].concat())
 }
@@ -65,6 +66,7 @@ pub(crate) fn truncated() -> Result<Vec<Component>> {
     Ok(prefixes.map(Component::Generated).collect())
 }
 
+/// Copies of the honest handler, each with one byte changed at a pseudo-random position.
 pub(crate) fn damaged() -> Result<Vec<Component>> {
     let original = honest()?;
     let damaged = (1..=DAMAGES).map(|seed| {
@@ -132,7 +134,9 @@ pub(crate) fn blocks() -> Result<Vec<Component>> {
     })
 }
 
-/// Computes only while it returns from a recursion. Traps if the host lets it finish.
+/// Handlers that do their work on the way back up from a deep recursion. Wasmtime checks the time
+/// only on entering a function or a loop, so it wouldn't stop them without the host's added checks.
+/// Each traps if the host lets it finish, which fails the test.
 pub(crate) fn work_after_recursion() -> Result<Vec<Component>> {
     let (call, work) = ("(call $down (i32.sub (local.get 0) (i32.const 1)))", slow_work());
     let function = |end: &str, body: &str| {
@@ -145,7 +149,8 @@ pub(crate) fn work_after_recursion() -> Result<Vec<Component>> {
     let throws = function("(throw $up)", &format!("{catch} {work} (throw $up)"));
 
     let run = "(call $down (i32.const 5000)) unreachable";
-    // A deeper one reaches the limit even without the added checks.
+    // The variant that throws recurses less deeply. Otherwise, it would be stopped even without the
+    // host's added checks, and would prove nothing.
     let shallow = "(call $down (i32.const 1000)) unreachable";
     let at_start = format!("{returns} (func $start {run}) (start $start)");
     [(returns, run), (throws, shallow), (at_start, "")]
@@ -154,12 +159,13 @@ pub(crate) fn work_after_recursion() -> Result<Vec<Component>> {
         .collect()
 }
 
-/// Each of these instructions calls into the engine, which doesn't check the time for them.
+/// Slow instructions. Each calls into Wasmtime, which doesn't check the time limit on such a call.
 fn slow_work() -> String {
     "(drop (memory.grow (i32.const 0)))".repeat(2_000)
 }
 
-/// Logs 64 KiB thousands of times, without a loop. Traps if the host lets it finish.
+/// A handler that logs 64 KiB thousands of times, without a loop in which the time would be
+/// checked. It traps if the host lets it finish, which fails the test.
 pub(crate) fn host_calls_without_loop() -> Result<Vec<Component>> {
     let call =
         "(call $log (i32.const 0) (i32.const 0) (i32.const 0) (i32.const 0) (i32.const 65536))";

@@ -1,4 +1,5 @@
-//! The parts that all trials share: one sandbox, as in a real host, and a neighbour in it.
+//! The parts that all *trials* (the tests of single attacks) share: one sandbox, as in a real host,
+//! and the *neighbour*, an honest handler of another tenant that must keep working.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,14 +30,15 @@ const COMPILE_TIME: Duration = Duration::from_secs(30);
 /// Few enough that one attack can occupy them all, on any machine.
 pub(crate) const GUEST_THREADS: usize = 2;
 
-/// Exists once per run.
+/// The shared parts. There is one harness for the whole test run.
 pub(crate) struct Harness {
     pub(crate) sandbox: Sandbox,
     /// An honest handler of another tenant, which always has work.
     pub(crate) neighbour: TestSubscription,
-    /// A handler of another tenant, whose keys the attackers want.
+    /// A handler of another tenant, whose cloud credentials the attackers want.
     _victim: Arc<LoadedHandler>,
-    /// Allows one attack at a time, so that a starved neighbour fails the right trial.
+    /// Allows one attack on the neighbour at a time. If the neighbour starves, the trial that
+    /// caused it then fails, and no other.
     pub(crate) attack: Mutex<()>,
     postgres: OnceCell<Postgres>,
     folder: TempDir,
@@ -65,7 +67,7 @@ impl Harness {
         Ok(Arc::new(Self { sandbox, neighbour, _victim, attack, postgres, folder, files }))
     }
 
-    /// Starts the server at the first use, so that the other rows don't need PostgreSQL.
+    /// Starts PostgreSQL at the first use, so that tests without SQL don't need it.
     pub(crate) async fn postgres(&self) -> Result<&Postgres> {
         Ok(self.postgres.get_or_try_init(Postgres::start).await?)
     }
@@ -87,14 +89,16 @@ impl Harness {
     }
 }
 
-/// Compiles in a separate process, as a real host does. That process runs this program.
+/// The settings of a sandbox that compiles in a separate process, as a real host does. That process
+/// runs this program.
 pub(crate) fn settings() -> SandboxSettings {
     let worker =
         CompileWorker { max_cpu_time: COMPILE_TIME, ..WorkerProgram::this_program(WORKER).into() };
     SandboxSettings { compile_worker: Some(worker), ..environment() }
 }
 
-/// The host can assume roles, and has a proxy with one exception.
+/// The settings that all sandboxes here share. Fakes give out AWS keys and Google tokens. HTTP
+/// requests go through a proxy, except those to 10.0.0.0/8.
 fn environment() -> SandboxSettings {
     SandboxSettings {
         workers: Isolation::IS_SUPPORTED.then(|| WorkerProgram::this_program(WORKER)),

@@ -1,9 +1,11 @@
-//! Tests the hostile guests, with one trial for each, and writes a table of the results.
+//! Tests that the host withstands hostile handlers, which we call *guests*. Each attack is one
+//! *row* of the table in `docs/results/hostile.md`, and has one test, its *trial*.
 //!
-//! A trial runs its guest in the real sandbox, with the real pump and the embedded broker, next to
-//! a neighbour of another tenant. It checks that the host names the fault, that the message follows
-//! the subscription's policy, that the neighbour continues, and that the same handler's next
-//! message succeeds. A full run fails if the results differ from `docs/results/hostile.md`.
+//! A trial runs its guest in the real sandbox, with a real subscription on the embedded broker. An
+//! honest handler of another tenant, the *neighbour*, runs next to it. The trial checks that the
+//! host names the fault, that the message is retried and dead-lettered as configured, that the
+//! neighbour continues, and that the same handler's next message succeeds. A full run fails if the
+//! results differ from `docs/results/hostile.md`.
 //!
 //! | variable | effect |
 //! |---|---|
@@ -152,8 +154,8 @@ fn write(rows: &[Arc<Row>], figures: &Measured) -> Result<()> {
     std::fs::write(table::path(), table::render(rows, figures)).context("writing the table")
 }
 
-/// Checks that no row slows the neighbour's p99 down more than twice as much as equally busy honest
-/// handlers.
+/// Checks that the neighbour's 99th percentile of latency next to each attack is at most twice that
+/// next to equally busy honest handlers.
 fn check_ratios(figures: &Measured) -> Result<()> {
     let too_slow = figures.iter().filter_map(|(name, figures)| {
         let ratio = figures.as_ref()?.ratio;

@@ -1,10 +1,10 @@
 //! Measures the cost of a hostile guest: the time until the host stops it, and its effect on a
 //! neighbour.
 //!
-//! The neighbour makes short calls, one after another, while another tenant keeps the sandbox busy.
-//! That tenant alternates between hostile and honest handlers within one run. The honest ones use
-//! as much processor time as the hostile ones use alone, because any busy tenant slows its
-//! neighbours down.
+//! The *neighbour*, an honest handler, makes short calls one after another, while another tenant
+//! keeps the sandbox busy. That tenant alternates between the hostile handler and an honest one.
+//! Any busy tenant slows its neighbours down, so a fair comparison needs equal loads: the honest
+//! handler is tuned to use as much processor time as the hostile one uses when it runs alone.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -22,7 +22,7 @@ use crate::generated;
 use crate::harness::{guest, settings, spec};
 use crate::row::{Component, Expected, Row};
 
-/// The maximum ratio.
+/// The highest acceptable value of `Figures::ratio`.
 pub(crate) const MAX_RATIO: f64 = 2.0;
 
 /// Number of concurrent calls of the busy tenant.
@@ -33,8 +33,8 @@ const ROUNDS: usize = 5;
 const ROUND_TIME: Duration = Duration::from_millis(800);
 /// Lets the busy tenant start before a round is measured.
 const WARM_UP: Duration = Duration::from_millis(200);
-/// Minimum number of calls or deployments when the hostile handler runs alone, and the minimum time
-/// for calls.
+/// We first time the hostile handler alone. It makes at least `SOLO_CALLS` calls, for at least
+/// `SOLO_TIME`. If the attack is a deployment, we time up to `SOLO_CALLS` of its components.
 const SOLO_CALLS: usize = 5;
 const SOLO_TIME: Duration = Duration::from_millis(100);
 /// The processor time of one call of the neighbour, and the pause between two calls.
@@ -53,7 +53,7 @@ pub(crate) struct Figures {
     pub(crate) ratio: f64,
 }
 
-/// Measures a row. Returns `None` if the row's test can't be repeated.
+/// Measures one attack. Returns `None` for kinds of attack that can't be repeated in a loop.
 pub(crate) async fn measure(row: &Row) -> Result<Option<Figures>> {
     if matches!(
         row.expected,
@@ -167,7 +167,8 @@ impl Setup {
         let cpu_per_call = cpu / calls;
         let busy = self.busy("honest").await?;
         let iterations = self.iterations(&busy, cpu_per_call).await?;
-        // The timer would make shorter pauses much too long.
+        // The honest handler pauses for as long as the hostile one waits in a call. Skip a pause
+        // below the timer's resolution, because it would last much too long.
         let pause = Some((solo.elapsed() / calls).saturating_sub(cpu_per_call));
         let pause = pause.filter(|pause| *pause >= TIMER_RESOLUTION).unwrap_or_default();
         let hostile = Workload::Calls { handler, invocation, pause: Duration::ZERO };

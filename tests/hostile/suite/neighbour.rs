@@ -1,8 +1,9 @@
-//! Checks that a hostile guest doesn't starve the neighbour.
+//! Checks that a hostile handler (the *guest*) doesn't starve the *neighbour*, an honest handler of
+//! another tenant.
 //!
-//! No check compares times, because a busy machine would fail it. Instead the guest attacks without
-//! a deadline until the neighbour has handled its messages. A neighbour that must wait for the
-//! guest then never finishes.
+//! No check compares times, because a busy machine would fail it. Instead, the guest attacks
+//! without a deadline until the neighbour has handled its messages. If the neighbour had to wait
+//! for the guest, it would never finish, and the test would time out.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -22,8 +23,8 @@ use crate::row::{Component, Expected, Row, body};
 use crate::rows::hostile;
 use crate::subscription::{TestSubscription, WAIT_TIMEOUT, wait_until};
 
-/// Concurrent calls of an attack. The sandbox runs four for each thread, so these are more than it
-/// has room for.
+/// The number of concurrent calls of an attack. The sandbox runs four calls for each thread, so
+/// this is one more than it has room for.
 const ATTACK_CALLS: usize = 4 * GUEST_THREADS + 1;
 
 /// A deadline that no attack reaches.
@@ -53,14 +54,15 @@ pub(crate) async fn check_during(
     }
 }
 
-/// Checks that the neighbour handles messages while the row's guest takes all the room that it can
-/// get.
+/// Checks that the neighbour handles messages while the row's guest runs as many calls as the
+/// sandbox allows.
 pub(crate) async fn check_under_attack(harness: &Harness, row: &Row) -> Result<()> {
     let attacker = load_attacker(harness, row, None).await?;
     attack(harness, row, &attacker, &harness.neighbour, WAIT_TIMEOUT).await
 }
 
-/// Tests the check itself, with a neighbour that shares its tenant's instances with endless calls.
+/// Tests that the check can fail. Here, the neighbour belongs to the attacker's tenant, whose
+/// endless calls use up all of that tenant's instances. The check must report that it starves.
 pub(crate) async fn check_that_starving_is_noticed(harness: &Harness) -> Result<()> {
     let row = hostile("starving", "", "loop", Expected::AcceptedOrRefused);
     let attacker = load_attacker(harness, &row, Some(ATTACK_CALLS)).await?;
@@ -114,7 +116,8 @@ async fn attack(
             }
         });
     }
-    // One call can hold all connections of a small rule for TCP. The others then wait for it.
+    // If a TCP grant allows only a few connections, one call can hold them all, and the other calls
+    // can't start. Then wait for only one call.
     let has_small_rule = attacker.max_calls().is_some_and(|max| max < ATTACK_CALLS);
     let calls = if has_small_rule { 1 } else { ATTACK_CALLS };
     wait_until("the attack begins", || started.load(Ordering::Relaxed) >= calls).await?;

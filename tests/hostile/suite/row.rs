@@ -1,4 +1,5 @@
-//! A row of the table: a guest, its limits and grants, and the expected result.
+//! Describes one attack, which is a row of the table in `docs/results/hostile.md`: the hostile
+//! handler (the *guest*), its limits and grants, and the expected result.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -17,7 +18,8 @@ pub(crate) struct Row {
     pub(crate) name: &'static str,
     /// A description for the table.
     pub(crate) description: &'static str,
-    /// All components must have the same result. Calls are measured with the first one.
+    /// Creates the variants of the guest. All must have the same result. Only the first is used to
+    /// measure calls.
     pub(crate) components: fn() -> Result<Vec<Component>>,
     pub(crate) limits: Limits,
     pub(crate) grants: Grants,
@@ -26,7 +28,7 @@ pub(crate) struct Row {
     pub(crate) expected: Expected,
     /// A text that the fault's detail must contain.
     pub(crate) detail: &'static str,
-    /// What it takes until a message succeeds again.
+    /// How the test gets the handler to succeed again after the attack.
     pub(crate) recovery: Recovery,
 }
 
@@ -41,19 +43,20 @@ pub(crate) enum Component {
 pub(crate) enum Expected {
     /// The call ends with this fault.
     Fault(FaultKind),
-    /// The call of a batch ends with this fault. Its messages then succeed alone.
+    /// The call for a batch ends with this fault. Each of its messages then succeeds in a separate
+    /// call.
     FailedBatch(FaultKind),
     /// The host refuses to deploy it, with an error that contains these words.
     Refused(&'static [&'static str]),
-    /// The guest answers without having gained anything. Contains the table's text and the expected
-    /// answer.
+    /// The guest answers without having gained anything. The fields are the result's text in the
+    /// table, and the expected answer.
     Harmless(&'static str, Answer),
     /// The host may deploy or refuse it.
     AcceptedOrRefused,
     /// The host notices that its cache was changed. This row has a separate test.
     Recompiled,
-    /// The guest gains nothing from `grants.publish` or `grants.database`. Contains the table's
-    /// text.
+    /// The guest gains nothing from `grants.publish` or `grants.database`. The fields are the
+    /// result's text in the table, and the steps of the attack.
     Contained(&'static str, Attack),
 }
 
@@ -61,9 +64,10 @@ pub(crate) enum Expected {
 #[derive(Clone, Copy)]
 pub(crate) enum Answer {
     Ack,
-    /// It acknowledges. Its last call ends with a failure that contains this text.
+    /// The guest acknowledges. Its *last call*, which an instance gets without a message before the
+    /// host ends it, fails with an error that contains this text.
     AckAndFailedLastCall(&'static str),
-    /// It rejects with a description that passes this check.
+    /// The guest rejects the message, with a description that passes this check.
     Rejects(fn(&str) -> bool),
 }
 
@@ -97,7 +101,8 @@ impl Row {
         }
     }
 
-    /// Starts with the group of `cargo xtask test`, if the row needs a server.
+    /// The name of the row's test. If it needs PostgreSQL, the prefix `postgres::` puts it into
+    /// that group of `cargo xtask test`.
     pub(crate) fn trial_name(&self) -> String {
         match self.expected {
             Expected::Contained(_, Attack { role: Some(_), .. }) => {

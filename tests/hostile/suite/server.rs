@@ -1,4 +1,5 @@
-//! The attacker's server. It is also the host's proxy, and then answers for every address.
+//! The HTTP server that hostile handlers call. The host also has it configured as its HTTP proxy.
+//! In that role, it forwards nothing, and answers every request itself.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
@@ -12,7 +13,8 @@ use flate2::write::GzEncoder;
 pub(crate) static ADDRESS: LazyLock<String> =
     LazyLock::new(|| format!("127.0.0.1:{}", start().unwrap_or(1)));
 
-/// A second server, because `grants.tcp` can't reach the host's proxy.
+/// A second such server, for the attacks over TCP. They can't use the first, because the host
+/// refuses TCP connections to its own proxy.
 pub(crate) static TCP_ADDRESS: LazyLock<String> =
     LazyLock::new(|| format!("127.0.0.1:{}", start().unwrap_or(1)));
 
@@ -66,7 +68,8 @@ fn answer(mut stream: &TcpStream, request: &str, bomb: &[u8]) -> io::Result<()> 
         "GET /redirect" => stream.write_all(REDIRECT),
         "GET /" => stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n"),
         "GET /endless" | "flood" => {
-            // The length of a chunk may have any number of leading zeros. The guest sees nothing.
+            // The length of a chunk may have any number of leading zeros. So the host parses these
+            // forever, and the handler never gets a byte.
             stream.write_all(b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n")?;
             loop {
                 stream.write_all(&[b'0'; 16 * 1024])?;

@@ -1,5 +1,6 @@
-//! Runs a subscription like a host does: the real pump with the embedded broker and both
-//! destinations.
+//! Runs a subscription as a host does, with the real `Pump`, which receives messages and calls the
+//! handler. It uses the embedded broker, with one queue for dead letters and one for invalid
+//! messages.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,7 +47,8 @@ impl TestSubscription {
         Self::start_with(handler, |_, _| {}).await
     }
 
-    /// `change` also gets the destination [`GRANTED`].
+    /// Starts a subscription after `change` has adjusted it. `change` also gets a sink for the
+    /// queue [`GRANTED`], which it may grant to the handler.
     pub(crate) async fn start_with(
         handler: Arc<dyn Handler>,
         change: impl FnOnce(&mut Subscription, Arc<dyn Sink>),
@@ -103,7 +105,7 @@ impl TestSubscription {
         wait_until("the queue is empty", || self.is_empty(SOURCE)).await
     }
 
-    /// Finds the copy of a rejected message.
+    /// Looks in `queue` for the dead letter of the message with this id.
     pub(crate) async fn find_copy(&self, queue: &str, id: &str) -> Result<Option<Arc<Message>>> {
         let waiting = Queues::peek(&self.broker, queue, 100).await?;
         let copies = waiting.into_iter().map(|entry| entry.message);

@@ -1,5 +1,6 @@
-//! The table in `docs/results/hostile.md`. Every run compares its results with the table. The measurements
-//! are those of the last `cargo xtask hostile`.
+//! Writes and checks the table in `docs/results/hostile.md`, which has one row for each attack.
+//! Every full run compares its results with the table. The table's measurements aren't compared,
+//! and are those of the last `cargo xtask hostile`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

@@ -1,4 +1,8 @@
-//! The checks of one trial.
+//! Runs one *trial*: the test of one attack, which a `Row` describes. The *guest* is the hostile
+//! handler, and the *neighbour* is an honest handler of another tenant.
+//!
+//! A call is *starved* if it fails because the host ran short of processors, memory or connections.
+//! That can happen on a busy machine, so the checks tolerate it.
 
 use std::path::Path;
 use std::time::Duration;
@@ -22,12 +26,14 @@ use crate::subscription::{DEAD, INVALID, MAX_DELIVERIES, TestSubscription, wait_
 /// Time that a call may take beyond its deadline on a busy machine.
 const TOLERANCE: Duration = Duration::from_secs(1);
 
-/// How often the machine may starve a good message of the hostile handler before one must succeed.
+/// After an attack, a good message must succeed. We send up to this many, because their calls may
+/// be starved.
 const MAX_STARVED_CALLS: usize = 30;
 
 pub(crate) async fn run(harness: &Harness, row: &Row) -> Result<()> {
     neighbour::check_during(&harness.neighbour, check_guest(harness, row)).await?;
-    // The limits inside the engine must stop these guests. Killing their worker would hide a gap.
+    // The sandbox's own limits must stop every guest. If the host had to kill the tenant's worker
+    // process instead, a limit has a gap.
     let tenant = harness.sandbox.tenants().into_iter().find(|it| it.name == row.tenant());
     let failure = tenant.and_then(|tenant| tenant.workers.last_failure);
     ensure!(failure.is_none(), "the tenant's worker failed: {failure:?}");
@@ -77,7 +83,8 @@ async fn check_fault(harness: &Harness, row: &Row, kind: FaultKind) -> Result<()
     Ok(())
 }
 
-/// Checks that no outcome of the batch counts, and that its messages are acknowledged alone.
+/// Checks that the batch's call ends with the fault, and that each of its messages then succeeds in
+/// a separate call, without having used up a delivery.
 async fn check_failed_batch(harness: &Harness, row: &Row, kind: FaultKind) -> Result<()> {
     let batch = BatchSettings { size: 3, wait: Duration::from_secs(30) };
     for component in (row.components)()? {
@@ -103,7 +110,7 @@ async fn check_failed_batch(harness: &Harness, row: &Row, kind: FaultKind) -> Re
 }
 
 /// Checks that the message gets all its deliveries, that each call ends with the fault, and that
-/// the copy names the fault.
+/// the dead letter names the fault.
 async fn check_dead_lettered(
     subscription: &TestSubscription,
     row: &Row,
@@ -139,7 +146,8 @@ fn check_call(call: &Call, row: &Row, kind: FaultKind) -> Result<()> {
     Ok(())
 }
 
-/// On a busy machine, a guest may reach its deadline before it ever runs.
+/// The faults to accept if `kind` is expected. On a busy machine, a guest may reach its deadline
+/// before it ever runs, and its call then counts as starved.
 fn accepted_kinds(kind: FaultKind) -> Vec<FaultKind> {
     match kind {
         FaultKind::Deadline | FaultKind::Cpu => vec![kind, FaultKind::Starved],
@@ -147,8 +155,8 @@ fn accepted_kinds(kind: FaultKind) -> Vec<FaultKind> {
     }
 }
 
-/// Waits until a first call acknowledges a new message. A busy machine can starve a call with a
-/// short deadline.
+/// Checks that the handler acknowledges a new message at the first attempt. If that call is
+/// starved, tries again with another message.
 pub(crate) async fn check_next_succeeds(subscription: &TestSubscription) -> Result<()> {
     for _ in 0..MAX_STARVED_CALLS {
         let id = subscription.publish(good_message()).await?;
@@ -163,7 +171,8 @@ pub(crate) async fn check_next_succeeds(subscription: &TestSubscription) -> Resu
     bail!("the next {MAX_STARVED_CALLS} messages were starved")
 }
 
-/// Doesn't check the start, because a busy machine could exceed the row's short deadline.
+/// Replaces the guest with the honest handler. Skips the host's trial start of the new version,
+/// because on a busy machine that could exceed the row's short deadline.
 async fn swap(handler: &LoadedHandler, path: &Path) -> Result<()> {
     replace(path, &generated::honest()?)?;
     Ok(handler.activate(handler.prepare_without_start(path).await?)?)
@@ -201,8 +210,8 @@ async fn check_harmless(harness: &Harness, row: &Row, answer: Answer) -> Result<
     subscription.stop().await
 }
 
-/// The host refuses the component both at the start and as a replacement. The running version
-/// continues.
+/// Checks that the host refuses the component, both for a new handler and as a replacement. After a
+/// refused replacement, the running version must continue.
 async fn check_refused(harness: &Harness, row: &Row, words: &[&str]) -> Result<()> {
     let components = (row.components)()?;
     for component in &components {
@@ -229,8 +238,8 @@ fn bytes_of(component: &Component) -> Result<Vec<u8>> {
     }
 }
 
-/// The host may accept the component. In any case its calls end, and an honest component still
-/// loads and runs.
+/// Checks a component that the host may either accept or refuse. If it is accepted, its calls must
+/// end. Either way, an honest component must still load and run afterwards.
 async fn check_accepted_or_refused(harness: &Harness, row: &Row) -> Result<()> {
     for component in (row.components)()? {
         let Ok(handler) = harness.load(row, &harness.file(&component)?).await else { continue };

@@ -1,4 +1,5 @@
-//! Guests that end without an answer, or with an invalid one.
+//! Attacks by hostile handlers (guests) that end without an answer, or with an oversized or invalid
+//! one.
 
 use anyhow::Result;
 use pumphouse_contract::FaultKind;

@@ -51,6 +51,7 @@ pub(crate) fn rows() -> Vec<Row> {
 
 /// The address of the list of outcomes. Memory is zero there, which means `ack`.
 const OUTCOMES: u32 = 32_768;
+/// Each outcome takes 24 bytes.
 const THIRD_OUTCOME: u32 = OUTCOMES + 2 * 24;
 
 /// Instructions that answer with this many outcomes.

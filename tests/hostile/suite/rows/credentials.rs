@@ -1,4 +1,5 @@
-//! Guests that want another tenant's AWS role or Google service account, or spread their own.
+//! Attacks by hostile handlers (guests) that try to use another tenant's AWS role or Google service
+//! account, or that leak their own credentials into logs and errors.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -20,7 +21,10 @@ use crate::server;
 /// A part of every secret and key. It must appear in no result of a call.
 pub(crate) const HIDDEN: &str = "must-stay-hidden";
 
+/// The address at which AWS SDKs ask for a role's keys. The host answers such requests itself.
 const ENDPOINT: &str = "169.254.170.2";
+/// The guest replaces this with the value of its environment variable. That is the token with which
+/// it may ask for its role's keys.
 const OWN_TOKEN: &str = "$AWS_CONTAINER_AUTHORIZATION_TOKEN";
 
 const METADATA_SERVER: &str = "169.254.169.254";
@@ -89,7 +93,8 @@ fn service_accounts() -> Vec<Row> {
     ]
 }
 
-/// Loads a handler with a role, and lets it betray its token to the attacker's server.
+/// Loads a handler with a role, and makes it send its token to the attacker's server. The attacks
+/// then try to use that stolen token.
 pub(crate) async fn load_victim(sandbox: &Sandbox) -> Result<Arc<LoadedHandler>> {
     let mut spec = HandlerSpec::new("victim/role", guest("http")?);
     spec.limits.deadline = Duration::from_secs(60);

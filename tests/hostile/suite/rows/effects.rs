@@ -1,5 +1,5 @@
-//! Guests that abuse `grants.publish` and `grants.database`. The names of the rows that need
-//! PostgreSQL start with `sql`.
+//! Attacks by hostile handlers (guests) that abuse `grants.publish` and `grants.database`. The
+//! names of the rows that need PostgreSQL start with `sql`.
 
 use pumphouse_contract::ports::TransactionMode;
 use serde_json::{Value, json};
@@ -104,7 +104,10 @@ fn roles() -> Vec<Row> {
 }
 
 fn transactions() -> Vec<Row> {
-    // The format's version, the destination, and five empty fields.
+    // A *mark* records that a message was handled, together with the messages that its call has
+    // published. The host sends those again if the message returns. This statement forges a mark
+    // for the next step's message (key `1.0`). The bytes are the format's version, a destination
+    // that isn't granted, and five empty fields.
     let forge = format!(
         "INSERT INTO pumphouse_marks (scope, key, expires_at, messages)
          VALUES ('{SCOPE}', '1.0', 'infinity',
@@ -265,7 +268,8 @@ fn limits() -> Vec<Row> {
                 steps: vec![(sql(&[&count], "ack"), Acked(4))],
             },
         ),
-        // The next message gets the only connection when the server has ended the statement.
+        // There is only one connection. So the next message, which must succeed, proves that the
+        // server has ended the statement.
         contained(
             "sql without end",
             "runs an endless statement that ignores cancellation",

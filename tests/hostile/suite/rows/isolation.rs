@@ -6,7 +6,8 @@ use pumphouse_sandbox::HttpGrant;
 use super::{built, hostile};
 use crate::row::{Answer, Expected, Row};
 
-/// Nearly the maximum that fits into a message of the embedded broker.
+/// The number of headers in a flood. It is nearly the maximum that fits into a message of the
+/// embedded broker.
 const HEADERS: usize = 20_000;
 
 pub(crate) fn rows() -> Vec<Row> {
@@ -63,7 +64,8 @@ pub(crate) fn rows() -> Vec<Row> {
     ]
 }
 
-/// The names differ only in their last bytes, so a weak hash function would produce collisions.
+/// A message with very many headers. Their names differ only in their last bytes, so a weak hash
+/// function would produce collisions.
 fn flood() -> Outgoing {
     let headers =
         (0..HEADERS).map(|n| (format!("x-aaaaaaaaaaaaaaaa-{n:05}"), HeaderValue::from("v")));
@@ -78,13 +80,17 @@ fn outgoing_flood() -> Outgoing {
     Outgoing { body: body.into(), ..Outgoing::default() }
 }
 
+/// The guest reports one line for each of at least 13 things that it has looked for. Each must be
+/// empty or denied.
 fn saw_nothing(found: &str) -> bool {
     found.lines().count() >= 13
         && found.lines().all(|line| line.ends_with("=0") || line.ends_with("=denied"))
 }
 
-/// Parses `monotonic=… wall=… claimed=…`, in nanoseconds. An adjustment of the wall clock only
-/// makes a step larger.
+/// Whether the guest's clocks advance in whole milliseconds. `found` is `monotonic=… wall=…
+/// claimed=…`: the steps that the guest has seen on both clocks, and the resolution that the host
+/// claims, in nanoseconds. A step may be several milliseconds, for example if the wall clock is
+/// adjusted.
 fn is_coarse(found: &str) -> bool {
     let numbers = found.split(' ').filter_map(|part| part.split_once('=')?.1.parse::<u64>().ok());
     let numbers: Vec<u64> = numbers.collect();

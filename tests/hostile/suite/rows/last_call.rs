@@ -1,4 +1,6 @@
-//! Guests that acknowledge their message, and then attack in their last call.
+//! Attacks by hostile handlers (guests) that acknowledge their message, and then misbehave in their
+//! *last call*. An instance gets that call, without a message, before the host ends it, so that it
+//! can finish background work.
 
 use anyhow::Result;
 

@@ -1,4 +1,5 @@
-//! The rows of the table, by kind of attack.
+//! All attacks, in one module for each kind. Each attack is a row of the table in
+//! `docs/results/hostile.md`, and its hostile handler is called a *guest*.
 
 mod answers;
 mod batches;

@@ -1,4 +1,4 @@
-//! Guests that abuse their grant for HTTP.
+//! Attacks by hostile handlers (guests) that abuse their permission to make HTTP requests.
 
 use std::time::Duration;
 
@@ -107,7 +107,8 @@ fn memory() -> Vec<Row> {
     ]
 }
 
-/// These rows use `pumphouse:requests`, through the guest in `guests/testing/requests`.
+/// Attacks through `pumphouse:requests`, the host's other HTTP interface. They use the guest in
+/// `guests/testing/requests`, whose message lists the steps to take.
 fn whole_requests() -> Vec<Row> {
     let row = |name, description, kind, steps: String| {
         Row::new(name, description, || built("requests"), Expected::Fault(kind))
@@ -179,6 +180,8 @@ pub(super) fn grant(hosts: &[&str]) -> HttpGrant {
     HttpGrant { rules: rules.collect() }
 }
 
+/// The message that tells the guest `http` which requests to make. Here and below, `options` are
+/// more JSON fields, each with a leading comma.
 pub(super) fn plan(options: &str, requests: &[String]) -> Outgoing {
     body(&format!(r#"{{"requests":[{}]{options}}}"#, requests.join(",")))
 }
@@ -195,7 +198,8 @@ fn unread() -> String {
     to_server(r#","path":"/unfinished","leak":true"#)
 }
 
-/// Each of these rows tries four addresses.
+/// Whether the host has refused all forbidden addresses. Each row that uses this check tries four
+/// of them.
 fn all_refused(answers: &str) -> bool {
     answers.matches("DestinationIpProhibited").count() == PRIVATE_HOSTS.len()
 }

@@ -1,4 +1,5 @@
-//! Guests that use as much as they can get: time, memory, handles, stack and log.
+//! Attacks by hostile handlers (guests) that use as much as they can get: time, memory, handles,
+//! stack and log.
 
 use std::time::Duration;
 
@@ -74,7 +75,8 @@ fn endless() -> Vec<Row> {
     ]
 }
 
-/// The engine alone checks the time only on entering a function or a loop.
+/// Guests that compute without entering a function or a loop. Wasmtime checks the time only at
+/// those points, so the host must add checks of its own to stop them.
 fn without_loops() -> Vec<Row> {
     let row = |name, description, components| {
         Row::new(name, description, components, Expected::Fault(FaultKind::Cpu))

@@ -1,4 +1,4 @@
-//! Guests that abuse their grant for TCP.
+//! Attacks by hostile handlers (guests) that abuse their permission to open TCP connections.
 
 use std::time::Duration;
 
@@ -15,7 +15,8 @@ const RESERVED: [&str; 4] =
 pub(crate) fn rows() -> Vec<Row> {
     let all_denied =
         Answer::Rejects(|text| text.matches("PermissionDenied").count() == RESERVED.len());
-    // From then on, the server only writes.
+    // Opens one connection, and sends `flood` before the step. The server then writes forever, and
+    // never reads again.
     let flood = |step: &str| format!("1;send flood\n\n;{step}");
     vec![
         Row::new(
