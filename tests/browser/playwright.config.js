@@ -10,7 +10,7 @@ export default defineConfig({
   workers: 1,
   forbidOnly: Boolean(process.env.CI),
   reporter: "list",
-  // A host compiles at low priority, which is slow on a busy machine.
+  // Tests get a long timeout, because a host compiles handlers at low priority, which is slow on a busy machine.
   timeout: 10 * TIMEOUT,
   expect: { timeout: TIMEOUT },
   use: {

@@ -1,4 +1,4 @@
-// Who may see and do what.
+// Tests signing in to the web UI, and what each token may see and do there.
 
 import { once } from "node:events";
 import http from "node:http";
@@ -104,7 +104,8 @@ test("another site can't frame the page, or act for its user", async ({ page, st
   const origin = `http://127.0.0.1:${site.address().port}`;
   origins.add(origin);
 
-  // The same tab, so that a frame of the page would find the token.
+  // Open the other site in the same tab. If it could frame our page, the frame would find the token in this tab's
+  // session storage.
   await page.goto(origin);
   await page.setContent(`<iframe src="${host.url}"></iframe>`);
   await expect.poll(() => page.frames()[1]?.url()).toBe("chrome-error://chromewebdata/");

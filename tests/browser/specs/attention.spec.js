@@ -1,9 +1,9 @@
-// The rules that need minutes of history, or a broker that doesn't count. These tests call them
-// directly.
+// Tests the rules by which the overview decides what needs attention. A real host would need minutes of history to
+// trigger them, or a broker that doesn't count its messages. So these tests call the UI's functions directly.
 
 import { expect, test } from "@playwright/test";
 
-// The page reads its address when its modules load.
+// The UI's modules read `location` when they load, and Node has none.
 globalThis.location = { pathname: "/" };
 const { findAttention, uncountedDestinations } = await import("../../../host/admin/ui/lib/attention.js");
 

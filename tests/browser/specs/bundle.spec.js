@@ -1,4 +1,5 @@
-// The bundle is in the repository, so that building the host needs no Node.js.
+// The web UI's JavaScript bundle is committed, so that building the host needs no Node.js. This test checks that it
+// matches its sources.
 
 import { execFileSync } from "node:child_process";
 import path from "node:path";

@@ -1,4 +1,4 @@
-// The story of docs/guides/dead-letters.md, without a command.
+// Follows the steps of docs/guides/dead-letters.md in the web UI, instead of on the command line.
 
 import { handler, service } from "../support/config.js";
 import { waitFor } from "../support/host.js";
@@ -19,7 +19,7 @@ import { expect, test } from "../support/test.js";
 const NO_CURRENCY = { body: { amount: 120 }, headers: [["type", "invoice"]] };
 const CAUSE = "missing key 'currency'";
 
-/** Starts a host on which the handler with the bug has rejected `count` invoices. */
+/** Starts a host with the buggy handler `billing`, and lets it turn `count` invoices into dead letters. */
 async function startBilling(startHost, count) {
   const host = await startHost(service("acme/billing"));
   await host.deploy("acme/billing", "billing");
@@ -125,12 +125,13 @@ test("a dead letter that arrives after the preview isn't discarded", async ({ pa
 });
 
 test("a job continues after its tab has closed", async ({ page, context, startHost }) => {
-  // The job takes five minutes, so it still runs at the end of the test.
+  // At one dead letter per second, the redrive job takes five minutes, so it still runs when the test cancels it.
   const total = 300;
   const host = await startHost(service("acme/work", "conformance"));
   await host.publish("work", { body: { do: "reject-until-redriven", text: "not yet" } }, total);
 
-  // A busy index may skip some of so many. The preview reads the destination, and finds them all.
+  // Wait for the subscription's count, because the host's index of dead letters may skip some when so many arrive. The
+  // redrive's preview reads the dead-letter queue itself, and finds them all.
   await waitFor("rejected", async () => (await host.subscription("work")).rejected, total);
 
   await signIn(page, host, await host.createToken("acme/laptop", "operate"));
@@ -211,7 +212,8 @@ test("the keyboard is enough to discard one dead letter", async ({ page, startHo
   await expect(heading(page)).toBeFocused();
   await tabTo(rows(page, "Dead letters").getByRole("checkbox").first(), "Space");
 
-  // A busy browser reports late that Escape has closed a dialog. The page must not wait for that.
+  // A busy browser can be late with the `close` event after Escape has closed a dialog. The page must not depend on
+  // that event, so suppress it entirely.
   await page.evaluate(() => addEventListener("close", (event) => event.stopPropagation(), true));
 
   const discard = button(page, "Discard 1 selected");

@@ -1,4 +1,5 @@
-// Versions, canaries and logs.
+// Tests a handler's page in the web UI: its versions, canaries and logs. A canary is a new version that gets only a
+// share of the messages.
 
 import { service } from "../support/config.js";
 import { versionOf } from "../support/host.js";

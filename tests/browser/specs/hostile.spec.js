@@ -1,4 +1,5 @@
-// A sender chooses bodies and headers, and through them errors and log lines.
+// Tests that the web UI shows untrusted text harmlessly. A message's sender chooses its body and headers, and through
+// them can also influence errors and log lines.
 
 import { service } from "../support/config.js";
 import { button, download, expectAccessible, goTo, heading, link, region, rows, signIn } from "../support/page.js";
@@ -8,7 +9,7 @@ const MARKUP =
   `</pre>'"><img class=injected src=//example.com/a onerror=alert(1)>` +
   "<script class=injected>alert(2)</script><a class=injected href=javascript:alert(3)>&amp;${4}";
 
-/** Reverses the text after it, and hides a space. */
+/** Contains a character that reverses the text after it, and a space of zero width. */
 const INVISIBLE = "pay \u202e001\u200b";
 const ESCAPED = String.raw`pay \u{202e}001\u{200b}`;
 

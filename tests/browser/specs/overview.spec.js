@@ -1,4 +1,4 @@
-// The screen that says whether everything is all right.
+// Tests the web UI's overview, the screen that says whether everything is all right.
 
 import { handler, service, subscription } from "../support/config.js";
 import { button, expectAccessible, goTo, heading, link, region, rows, signIn } from "../support/page.js";
@@ -94,7 +94,7 @@ test("1,000 subscriptions stay a small page", async ({ page, startHost }) => {
 });
 
 test("a warning about a queue is shown, and ends the all-clear", async ({ page, startHost }) => {
-  // Embedded queues have no settings to warn about.
+  // Embedded queues never cause a warning, so add one to the host's response.
   await page.route("**/status", async (route) => {
     const json = await (await route.fetch()).json();
     json.subscriptions[0].warnings = ["its policies are unverified"];

@@ -1,4 +1,4 @@
-// Hosts that share PostgreSQL.
+// Tests the web UI with hosts that share a PostgreSQL store, and takes the screenshots for the documentation.
 
 import path from "node:path";
 
@@ -79,7 +79,10 @@ test("the views in the documentation", async ({ page, store, startHost }) => {
   await stopTraffic();
 });
 
-/** Without a size, it shows the whole view on a desktop. */
+/**
+ * Saves a screenshot in docs/images, if screenshots were requested. Without `size`, it shows the whole page at a
+ * desktop's width.
+ */
 async function writeScreenshot(page, name, size) {
   if (!WRITES_SCREENSHOTS) return;
 

@@ -1,8 +1,11 @@
-// Parts of configurations.
+// Builds pieces of a host's TOML configuration for the tests.
 
 import { guest } from "./host.js";
 
-/** A handler such as `acme/billing`. It runs this guest, or else takes uploads. */
+/**
+ * A handler such as `acme/billing`. It runs the test component `guestName`. Without one, the test must deploy a
+ * component.
+ */
 export function handler(name, guestName) {
   const component = guestName ? `component = "${guest(guestName)}"` : "";
   return `
@@ -11,7 +14,10 @@ ${component}
 `;
 }
 
-/** A subscription of the queue with the same name. A message that fails becomes a dead letter. */
+/**
+ * A subscription that reads the embedded queue of the same name. A message that fails three times becomes a dead
+ * letter.
+ */
 export function subscription(name, handlerName, moreKeys = "") {
   return `
 [subscriptions.${name}]

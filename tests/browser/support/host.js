@@ -21,13 +21,19 @@ const BINARY = process.env.PUMPHOUSE_BINARY ?? path.join(ROOT, "target/debug/pum
 const TARGET = path.resolve(BINARY, "../..");
 const OPERATOR_TOKEN = randomBytes(32).toString("hex");
 
-/** No canary is promoted during a test. */
+/** How long a canary must run before it becomes the active version. No test lasts that long. */
 const CANARY_SECONDS = 900;
 
-/** Below the ports of the Rust tests and of outgoing connections. It is part of a host's name. */
+/**
+ * The port of the next host. It is below the ports that the Rust tests and outgoing connections use. Each host gets a
+ * new port, because the port is part of its name.
+ */
 let nextPort = 16_000;
 
-/** Kills the host when the pipe from the test closes, however the test ends. */
+/**
+ * A shell script that runs the host, and kills it when the pipe from the test closes. So no host outlives its test,
+ * however the test ends.
+ */
 const WITH_WATCHDOG = 'exec 3<&0; (read -r _ <&3; kill -9 $$) & exec "$@" </dev/null 3<&-';
 
 /** The path of a handler that `cargo xtask guests` has built. */
@@ -40,7 +46,7 @@ function digestOf(name) {
   return createHash("sha256").update(component).digest("hex");
 }
 
-/** The version of such a handler, as the commands and the page show it. */
+/** The version of a handler from `guest`, as the commands and the page show it: the start of its digest. */
 export function versionOf(name) {
   return digestOf(name).slice(0, 12);
 }
@@ -76,7 +82,10 @@ export class Host {
   url = `http://${this.#address}`;
   token = OPERATOR_TOKEN;
 
-  /** `config` follows the table `[host]`. `store` is the URL of a database. */
+  /**
+   * `config` is TOML, which is appended to the table `[host]`. `store` is the URL of a PostgreSQL database that hosts
+   * share.
+   */
   constructor(config, { store } = {}) {
     const head = [
       'embedded.mode = "memory"',

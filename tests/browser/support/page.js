@@ -47,7 +47,10 @@ export async function download(page, target) {
   return fs.readFileSync(await file.path());
 }
 
-/** Checks what the page shows now: light and dark, on a phone and on a desktop. */
+/**
+ * Checks the current view for accessibility problems and overflow: light and dark, on a phone and on a desktop. `name`
+ * labels the failures and the screenshots.
+ */
 export async function expectAccessible(page, name) {
   if (await page.evaluate(() => !window.axe)) await page.evaluate(axe.source);
   expect.soft(await page.locator("body").innerText()).not.toMatch(/NaN|undefined|\[object/);
@@ -67,7 +70,10 @@ export async function expectAccessible(page, name) {
   }
 }
 
-/** Runs in the browser. The dark scheme changes only colors, so it needs only their rules. */
+/**
+ * Runs in the browser, and returns the violations that axe finds. The dark scheme differs only in its colors, so only
+ * the rules about colors are checked for it.
+ */
 async function findViolations(colorScheme) {
   const { violations } = await window.axe.run({
     runOnly: colorScheme === "dark" ? ["cat.color"] : undefined,

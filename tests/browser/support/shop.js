@@ -17,7 +17,7 @@ export const SHOP = [
 /** The usual number of messages a second. */
 const RATES = { billing: 4, emails: 2, orders: 7, shipping: 3 };
 
-/** How many minutes ago the bug was deployed. */
+/** How many minutes ago the buggy version of billing was deployed, in the invented history. */
 const BUG_AGE = 9;
 
 const newOrder = () => ({ id: "A-10482", quantity: 2, amount: randomInt(8, 400), currency: "EUR" });
@@ -50,7 +50,8 @@ export async function breakShop(host) {
   await host.waitForDeadLetters(46);
   await host.run(["pause", "shipping"]);
 
-  // A mark that the host reports later would appear next to the one in the invented history.
+  // The chart marks each deployment. Wait until the host has recorded them all. One that it recorded after `addHistory`
+  // would appear next to the invented one.
   await waitFor("every version is marked", async () => {
     const { deployments } = (await host.request("GET", "/v1/activity")).total;
     const versions = new Map(deployments.map((it) => [it.handler, it.version]));
@@ -71,7 +72,7 @@ export function startTraffic(host) {
   };
 }
 
-/** Writes the rows that a host would have written during the last hour. */
+/** Invents an hour of history for the charts, by writing the rows that a host would have written to the store. */
 export async function addHistory(store) {
   const sql = postgres(store);
   const now = Math.floor(Date.now() / 60_000);
@@ -80,7 +81,8 @@ export async function addHistory(store) {
   const rows = ages.flatMap((age) => rowsOf(age).map((row) => ({ ...row, minute: now - age })));
   await sql`INSERT INTO pumphouse.timeline ${sql(rows)}`;
 
-  // The first versions are older than the chart.
+  // Move the buggy deployment of billing back in time. Remove the other deployments, as if they were older than the
+  // chart.
   await sql`
     UPDATE pumphouse.timeline_deployments SET minute = ${now - BUG_AGE}
     WHERE id = (SELECT max(id) FROM pumphouse.timeline_deployments WHERE handler = 'acme/billing')`;

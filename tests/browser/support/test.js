@@ -10,7 +10,10 @@ export const test = base.extend({
   /** The origins that the browser may send requests to. */
   origins: ({}, use) => use(new Set()),
 
-  /** Starts hosts. They end with the test, which shows the end of their logs if it fails. */
+  /**
+   * A function that starts a host. The hosts are removed when the test ends. If it has failed, the ends of their logs
+   * are printed.
+   */
   startHost: async ({ origins }, use, testInfo) => {
     const hosts = [];
     await use(async (config, options) => {
@@ -34,7 +37,7 @@ export const test = base.extend({
     postgres.stop();
   },
 
-  /** Fails the test for a violation of the policy, an exception, or a request to another origin. */
+  /** Fails the test if the page violates its content security policy, throws, or sends a request to another origin. */
   context: async ({ context, origins }, use) => {
     const problems = [];
     context.on("weberror", (error) => problems.push(error.error().stack));
