@@ -1,5 +1,5 @@
-// The server that the cases call. It prints its ports, and ends when its input does. The sandbox's tests of JavaScript
-// use it too.
+// The servers that the test cases call: two for HTTP, and three for plain TCP. The script prints their ports, and exits
+// when its standard input ends. The sandbox's tests of JavaScript use it too.
 import { createHash, createHmac, createPrivateKey, privateDecrypt } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -26,7 +26,10 @@ function answerEffect({ pathname, searchParams }, method, body, response) {
   return setTimeout(() => response.end("recorded"), Number(searchParams.get("delay")));
 }
 
-/** Stands in for a vendor's API, and describes the request. GraphQL clients return only `data`, so it has a copy. */
+/**
+ * Stands in for a vendor's API, and answers with a description of the request. The description is repeated under
+ * `data`, because GraphQL clients return only that field.
+ */
 function answerApi({ method, url, headers }, body, response) {
   const data = { method, path: url, body: String(body), authorization: headers.authorization };
   return response
@@ -40,7 +43,7 @@ async function answer(request, response) {
   const { method, headers } = request;
   const body = await buffer(request);
   if (pathname.startsWith("/effects/")) return answerEffect(url, method, body, response);
-  // Stripe's client for JavaScript can't add a prefix to its paths.
+  // `/v1` is for Stripe's JavaScript client, which can't put `/api` in front of its paths.
   if (/^\/(api|v1)\//.test(pathname)) return answerApi(request, body, response);
 
   switch (pathname) {
@@ -106,6 +109,7 @@ async function answer(request, response) {
 const servers = [0, 1].map(() =>
   createServer((request, response) => answer(request, response).catch(() => response.destroy())).listen(0, "127.0.0.1"),
 );
+/** Echoes what it gets. A few special words make it close the connection, answer late, in two parts, or not at all. */
 function echo(socket) {
   socket
     .on("error", () => {})
@@ -118,6 +122,7 @@ function echo(socket) {
     });
 }
 const greet = (socket) => (echo(socket), socket.write("hello"));
+/** Imitates a NATS server just enough: it greets, and replies to pings and to requests with an inbox. */
 function nats(socket) {
   socket.on("error", () => {}).write("INFO {}");
   socket.on("data", (bytes) => /PING|inbox/.test(bytes) && setTimeout(() => socket.write("reply"), 20));

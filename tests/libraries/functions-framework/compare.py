@@ -1,8 +1,11 @@
-"""Calls a project's function under Google's Functions Framework, and compares its requests with the sandbox's.
+"""Checks that a Cloud Run function sends the same requests to Google with and without Pumphouse.
+
+This script calls the function under Google's own Functions Framework, and compares its requests with those that it
+has sent from Pumphouse's sandbox. A local stand-in for Google's services records them.
 
 Usage: compare.py PROJECT NEW_FOLDER FREE_PORT
 
-Standard input has JSON with the sandbox's `requests`, and the `variables` of the stand-in for Google.
+Standard input has JSON with the sandbox's `requests`, and the environment `variables` that lead to the stand-in.
 """
 
 import difflib
@@ -20,7 +23,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 SERVICES = {"storage", "bigquery", "secretmanager", "pubsub", "firestore"}
 
-# These describe the account, the connection or the language's runtime.
+# These headers may differ, because they describe the account, the connection or the language's runtime.
 IGNORED_HEADERS = {
     "accept-encoding",
     "authorization",
@@ -55,7 +58,8 @@ def install(variables):
         return ["node", "--require", HERE / "rest.cjs", "node_modules/.bin/functions-framework"], variables
 
     subprocess.check_call(["go", "build", "-o", "serve", "./cmd"])
-    # Go connects without the C library, so the stand-in can't redirect it.
+    # The stand-in for Google redirects connections by hooking the C library, which Go doesn't use. So make the stand-in
+    # Go's proxy instead.
     return ["./serve"], variables | {"HTTPS_PROXY": variables["GCE_METADATA_HOST"], "NO_PROXY": ""}
 
 

@@ -30,7 +30,7 @@ func storeObject() error {
 		return err
 	}
 
-	// More than one call of the host can carry.
+	// 3 MB, so that the body must pass between the handler and the host in several parts.
 	written := bytes.Repeat([]byte("order"), 600_000)
 	_, err := storage.PutObject(ctx, &s3.PutObjectInput{Bucket: bucket, Key: key, Body: bytes.NewReader(written)})
 	if err != nil {

@@ -1,4 +1,5 @@
-// Lets the library that the message names do its job. It is a Lambda function that also uses our library.
+// A Lambda function that tests libraries in a handler. The message's body names the library to use. The function also
+// calls the Pumphouse SDK, to show that both work together.
 package main
 
 import (
@@ -14,7 +15,7 @@ import (
 )
 
 var jobs = map[string]func() error{
-	"aws-lambda-go": func() error { return nil }, // readName has done it
+	"aws-lambda-go": func() error { return nil }, // readName is this library's test
 	"net/http":      callHttpbin,
 	"aws-sdk-go-v2": storeObject,
 }
@@ -30,7 +31,8 @@ func handle(_ context.Context, event json.RawMessage) (any, error) {
 	return nil, jobs[name]()
 }
 
-// readName fails unless the library's type for SQS or SNS has a field for everything in the event.
+// readName returns the message's body. It also tests aws-lambda-go: it fails unless that library's type for SQS or SNS
+// events has a field for everything in the host's event.
 func readName(event json.RawMessage) (string, error) {
 	decode := func(value any) error {
 		decoder := json.NewDecoder(bytes.NewReader(event))

@@ -1,4 +1,5 @@
-// Lets the client that the message names do its job. Each client stays connected between messages.
+// A handler that tests clients that need TCP. The message's body names the client to use. The clients for Redis, MySQL
+// and MongoDB stay connected between messages.
 package main
 
 import (

@@ -1,4 +1,5 @@
-// Lets PostgreSQL's drivers do their jobs. Together with sockets-go, they would exceed the compiler's memory.
+// A handler that tests drivers for PostgreSQL. The message's body names the driver to use. It is separate from the
+// project sockets-go, because compiling both as one component would exceed the host's memory limit for compiling.
 package main
 
 import (
@@ -71,7 +72,7 @@ func expectSum(row interface{ Scan(...any) error }) error {
 	return expect(sum, 3)
 }
 
-// expectAdvice connects to a server that isn't granted.
+// expectAdvice connects to a server that the handler may not reach, and checks the advice in the error.
 func expectAdvice(driver string) error {
 	db := must(sql.Open(driver, "postgres://test@db.example.com:6543/test"))
 	defer db.Close()

@@ -1,4 +1,5 @@
-// The calls of tests/e2e/tests/libraries/sql_js.rs and own_commits.rs, which see what remains of them.
+// Jobs that test what happens to a call's SQL and published messages when the call ends. sql_js.rs and own_commits.rs
+// in tests/e2e/tests/libraries trigger them by name, and check what was committed and published.
 import assert from "node:assert/strict";
 
 import { Pool } from "pg";
@@ -7,7 +8,7 @@ import { DeliveryError, publish, sql } from "pumphouse";
 const pool = new Pool();
 pool.on("connect", (client) => client.query("SET application_name = 'prepared'"));
 
-/** Shows that the instance was reused. */
+/** The name from the previous call of `note`. If it is set, the instance was reused. */
 let previous;
 
 async function note(name) {
@@ -50,7 +51,7 @@ export const callJobs = {
     throw new Error("on purpose");
   },
 
-  /** Follows `commits`, with manual transactions. */
+  /** Runs after `commits`, once the handler is configured to commit its own transactions. */
   async manual() {
     const insert = (client, name) => client.query("INSERT INTO attempts VALUES ($1)", [name]);
     await assert.rejects(insert(pool, "failed"), { code: "23505" });

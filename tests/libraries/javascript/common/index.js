@@ -1,4 +1,5 @@
-// Does the real job of the library that the message names, against moto, httpbin or PostgreSQL.
+// A handler that tests libraries. The message's body names a job, which uses one library against moto (an AWS
+// emulator), httpbin or PostgreSQL, and checks the result.
 import assert from "node:assert/strict";
 import { createHash, randomUUID } from "node:crypto";
 import { Readable } from "node:stream";

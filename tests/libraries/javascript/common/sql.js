@@ -1,4 +1,5 @@
-// The jobs that use the handler's database.
+// The jobs that test SQL libraries on the handler's database. In a handler, `pg` sends its queries through the host, so
+// the connection strings here are ignored.
 import assert from "node:assert/strict";
 
 import { eq } from "drizzle-orm";

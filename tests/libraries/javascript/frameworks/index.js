@@ -1,4 +1,5 @@
-// Uses libraries that are set up once, and keep their state between calls.
+// A handler that tests libraries that are set up once, and keep their state between calls. The message's body names the
+// library to use.
 import assert from "node:assert/strict";
 
 import middy from "@middy/core";

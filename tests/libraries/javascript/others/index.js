@@ -1,4 +1,5 @@
-// Does the real job of the library that the message names, against moto or httpbin.
+// A handler that tests libraries. The message's body names a job, which uses one library and checks the result. Some
+// jobs call moto (an AWS emulator) or httpbin.
 import assert from "node:assert/strict";
 import { randomBytes, randomUUID } from "node:crypto";
 
@@ -64,7 +65,7 @@ const jobs = {
     const url = await getSignedUrl(s3, new GetObjectCommand({ Bucket: "orders", Key: "köln.txt" }), {
       signingDate: new Date(0),
     });
-    // What the same call returns in Node.
+    // The expected signature is the one that the same call returns in Node.
     assert.equal(
       new URL(url).searchParams.get("X-Amz-Signature"),
       "25c64fd9d73d2d0f5893cf7c6c3c5255856fe88e9040c9991d898a3d02553f3b",
@@ -78,7 +79,7 @@ const jobs = {
     await s3.putObject({ ...object, Body: "Grüße" }).promise();
     assert.equal((await s3.getObject(object).promise()).Body.toString(), "Grüße");
 
-    // It accepts the address of a role's keys.
+    // The SDK must accept the address at which the host offers the keys of a handler's AWS role.
     const url = (process.env.AWS_CONTAINER_CREDENTIALS_FULL_URI = "http://169.254.170.2/credentials");
     assert.equal(new AWS.RemoteCredentials().getECSFullUri(), url);
     delete process.env.AWS_CONTAINER_CREDENTIALS_FULL_URI;

@@ -1,4 +1,5 @@
-// Uses libraries that import modules which can't work. Agents patch the HTTP clients, so they aren't in `others`.
+// A handler that tests libraries that import some modules which can't work in the sandbox. The message's body names the
+// library to use. The monitoring agents among them patch the HTTP clients, so they can't share the project `others`.
 import assert from "node:assert/strict";
 import https from "node:https";
 
@@ -20,7 +21,8 @@ const jobs = {
 
     assert.equal(await Sentry.wrapHandler(status)(event, context), 200);
     await assert.rejects(Sentry.wrapHandler(async () => BigInt("many"))(event, context), SyntaxError);
-    // Its small body is sent whole. httpbin would answer a chunked one with 501.
+    // The status 200 shows that Sentry's small request was sent in one piece. httpbin would answer a chunked one with
+    // 501.
     assert.deepEqual(statuses, [200]);
   },
 

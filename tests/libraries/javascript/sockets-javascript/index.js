@@ -1,4 +1,5 @@
-// Uses clients that need sockets. They are created at the top level, as in a consumer, and serve several messages.
+// A handler that tests clients that need sockets. The message's body names the client to use. The clients are created
+// at the top level, as in an ordinary consumer, and serve several messages.
 import assert from "node:assert/strict";
 
 import Redis from "ioredis";
@@ -18,7 +19,7 @@ const securePool = mysql.createPool({ ...login, ssl: { verifyIdentity: true } })
 const mongo = await new MongoClient(`mongodb://localhost:${MONGODB_PORT}`).connect();
 const mailer = nodemailer.createTransport({ host: "localhost", port: SMTP_PORT, requireTLS: true });
 
-/** More than the host reads or writes in one call. */
+/** A value so large that it must pass between the handler and the host in several parts. */
 const LARGE = "Köln".repeat(40_000);
 
 const jobs = {
@@ -47,7 +48,7 @@ const jobs = {
     const [[version]] = await securePool.query("SHOW STATUS LIKE 'Ssl_version'");
     assert.match(version.Value, /^TLS/);
 
-    // The server doesn't answer this, so the ack must not wait.
+    // MySQL sends no reply to this command. The host must not wait for one before it acknowledges the message.
     connection.unprepare("INSERT INTO javascript_orders VALUES (?, ?)");
   },
 

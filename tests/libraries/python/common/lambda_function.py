@@ -1,4 +1,4 @@
-"""Lets the library that the message names do its job. Each function checks its own result."""
+"""A handler that tests libraries. The message's body names one, and its `use_` function checks the result."""
 
 import asyncio
 import base64
@@ -38,7 +38,8 @@ BUCKET = f"bucket-{uuid.uuid4()}"
 
 s3 = boto3.client("s3")
 
-# The build doesn't see this import. With SQLAlchemy in the snapshot too, the component would be too large.
+# The build preloads the imports that it can see into a memory snapshot. Hide this one from it, because the component
+# would be too large with SQLAlchemy in the snapshot too.
 with_sqlalchemy = importlib.import_module("with_sqlalchemy")
 
 
@@ -58,7 +59,7 @@ def raises(kind, text=""):
 
 
 def assert_from_snapshot(module):
-    """Otherwise every instance would import the library's files."""
+    """Checks that the build has preloaded the module. Otherwise, every instance would have to import its files."""
     from pumphouse_runtime.engine.imports import packages
 
     assert packages[module.__name__].modules[module.__name__] is module

@@ -71,7 +71,7 @@ def commit_and_fail():
 
 
 def check_manual_transactions():
-    """Follows `commit_and_fail`."""
+    """Runs after `commit_and_fail`, once the handler is configured to commit its own transactions."""
     work, status = sql.connect(), sql.connect(autocommit=True)
     with raises(sql.IntegrityError, ""):
         insert(status, 500)

@@ -1,4 +1,7 @@
-"""Checks psycopg2 against PostgreSQL, in two calls to the same instance. requirements.txt doesn't list it."""
+"""Checks psycopg2 against PostgreSQL, in two calls to the same instance.
+
+requirements.txt doesn't list psycopg2, so this also checks that the build provides it.
+"""
 
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -96,7 +99,7 @@ def quoting(cursor):
         with raises(psycopg2.NotSupportedError, f"can't change {name}"):
             cursor.execute(f"SET {name} = {value}")
 
-        # The driver doesn't see this way to change them.
+        # The driver can't detect a change through `set_config`, so quoting must stay safe even then.
         ask(cursor, "set_config(%s, %s, true)", name, value)
         for text in ATTACKS:
             assert bytes(ask(cursor, "convert_to(%s, 'UTF8')", text)) == text.encode(), (name, text)

@@ -1,6 +1,7 @@
-"""Signs and verifies with RSA and ECDSA. PyJWT with the real cryptography has signed the tokens in keys.json.
+"""Checks that PyJWT signs and verifies with RSA and ECDSA in a handler.
 
-The keys are only for this test.
+The reference tokens in keys.json were signed outside the sandbox, by PyJWT with the real package `cryptography`. The
+keys are only for this test.
 """
 
 import base64
@@ -23,26 +24,27 @@ def run(raises):
     refuse_other_keys(keys, raises)
     refuse_public_keys_as_secrets(keys, raises)
 
-    # These tokens are valid, so "invalid signature" would be a wrong answer.
+    # These tokens are valid, but a handler doesn't support their keys. The error must say that, and not claim that the
+    # signature is invalid.
     for name, reason in [("rsa1024", "1024 bits"), ("p521", "secp521r1"), ("ed25519", "EdDSA")]:
         [token] = keys[name]["tokens"].values()
         with raises(jwt.algorithms.UnsupportedAlgorithm, reason):
             jwt.decode(token, jwt.PyJWK(keys[name]["jwk"]))
-    # The host would end the instance.
+    # The host does the cryptography, and would end the instance on an input this large. So it must be refused earlier.
     with raises(jwt.algorithms.UnsupportedAlgorithm, "256 KiB"):
         jwt.encode({"sub": "x" * 200_000}, keys["rsa"]["private"][0], "RS256")
     header, _, signature = keys["rsa"]["tokens"]["RS256"].split(".")
     with raises(jwt.DecodeError, "256 KiB"):
         jwt.decode(f"{header}.{'A' * 300_000}.{signature}", keys["rsa"]["public"][0], ["RS256"])
 
-    # Each is loaded twice.
+    # Loading a key twice must give equal objects, so the set has only three.
     assert len({jwt.PyJWK(keys[name]["jwk"]).key for name in ["rsa", "p256", "p384"] * 2}) == 3
 
 
 def sign_and_verify(key, raises):
     for algorithm, real_token in key["tokens"].items():
         own_tokens = [jwt.encode(CLAIMS, private, algorithm, {"kid": key["jwk"]["kid"]}) for private in key["private"]]
-        # The other algorithms use random numbers.
+        # Only the RS algorithms always give the same token. The others use random numbers.
         assert not algorithm.startswith("RS") or set(own_tokens) == {real_token}
 
         for public in [*key["public"], jwt.PyJWK(key["jwk"], algorithm)]:
@@ -57,7 +59,7 @@ def sign_and_verify(key, raises):
 
 
 def fetch_keys(keys):
-    """The set also has keys that a handler can't use."""
+    """Fetches a key set over HTTP. The set also has unsupported keys, which must not break the others."""
     key_set = json.dumps({"keys": [key["jwk"] for key in keys.values()]})
     client = jwt.PyJWKClient(
         f"{os.environ['HTTPBIN_URL']}/base64/{base64.urlsafe_b64encode(key_set.encode()).decode()}"
@@ -78,7 +80,7 @@ def refuse_other_keys(keys, raises):
 
 
 def refuse_public_keys_as_secrets(keys, raises):
-    """Anybody who knows the public key could make these tokens."""
+    """A public key must be refused as an HMAC secret, because anybody who knows it could forge tokens."""
     signed = base64url_encode(b'{"alg":"HS256"}') + b".e30"
     for pem in [pem for key in keys.values() for pem in key["public"]] + [keys["rsa"]["certificate"]]:
         for secret in [pem.encode(), base64.b64decode(pem.split("-----")[2])]:

@@ -1,4 +1,4 @@
-"""Uses libraries that are set up once, and keep their state between calls."""
+"""A handler that tests libraries that are set up once, and keep their state between calls."""
 
 import os
 from contextlib import suppress
@@ -52,7 +52,7 @@ def use_django():
 
 
 def use_sentry():
-    """The first call fails, and the second quotes Sentry's event."""
+    """The first call raises an error for Sentry to capture. The second raises one that says what Sentry saw."""
     if not events:
         raise ValueError("uncaught")
     [error] = events[0]["exception"]["values"]

@@ -1,4 +1,4 @@
-"""Parses our event with Google's published types, which refuse unknown fields and invalid values."""
+"""Checks the host's Pub/Sub event with Google's published types, which refuse unknown fields and invalid values."""
 
 import json
 from datetime import datetime

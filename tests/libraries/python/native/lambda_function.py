@@ -1,6 +1,7 @@
-"""Lets the library that the message names do its job. Each function checks its own result.
+"""A handler that tests libraries. The message's body names one, and its `use_` function checks the result.
 
-With boto3 in the snapshot too, this project also shows that the usual packages fit into a component.
+The build preloads the imported packages into a memory snapshot. This project imports boto3 as well, to show that the
+usual packages fit into one component together.
 """
 
 import json
@@ -109,7 +110,7 @@ def use_jsonschema(event, context):
 def use_cryptography(event, context):
     fernet = Fernet(Fernet.generate_key())
     assert fernet.decrypt(fernet.encrypt(b"order 7")) == b"order 7"
-    # Other libraries take their fallbacks because of this.
+    # This import must fail, because other libraries then fall back to code that works without it.
     with raises(ImportError, ""):
         import cryptography.hazmat.primitives.serialization  # noqa: F401
 

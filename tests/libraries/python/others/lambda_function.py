@@ -1,4 +1,4 @@
-"""Lets the library that the message names do its job. Each function checks its own result."""
+"""A handler that tests libraries. The message's body names one, and its `use_` function checks the result."""
 
 import json
 import os

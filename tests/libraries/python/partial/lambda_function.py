@@ -1,4 +1,7 @@
-"""Uses libraries that import modules which can't work. Agents patch the HTTP clients, so they aren't in `others`."""
+"""A handler that tests libraries that import some modules which can't work in the sandbox.
+
+The monitoring agents among them patch the HTTP clients, so they can't share the project `others`.
+"""
 
 import os
 from contextlib import suppress

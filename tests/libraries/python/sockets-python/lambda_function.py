@@ -1,4 +1,4 @@
-"""Uses clients that need `grants.tcp`. As in many consumers, some connect at import."""
+"""A handler that tests clients that need `grants.tcp`. As in many ordinary consumers, some connect at import."""
 
 import asyncio
 import os

@@ -1,6 +1,7 @@
 //go:build wasip1
 
-// Runs the cases in Pumphouse.
+// Runs the test cases as a Pumphouse handler, and publishes each result. worker.go runs the same cases in an ordinary
+// program, and the test compares the two.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Finds and runs the cases of a project. Both sides of the comparison use this file.
+// Finds and runs a project's test cases, both for the Pumphouse handler and for the ordinary program.
 package main
 
 import "fmt"
@@ -10,7 +10,7 @@ type Message struct {
 	Effects string `json:"effects"`
 }
 
-// Cases has functions by their names. A function panics if something unexpected fails.
+// Cases maps the names of cases to their functions. A case panics if something fails unexpectedly.
 type Cases map[string]func(Message) any
 
 var allCases = Cases{}

@@ -1,4 +1,5 @@
-// Runs the cases in Pumphouse.
+// Runs the test cases as a Pumphouse handler, and publishes each result. worker.js runs the same cases in Node, and the
+// test compares the two.
 import { ack, publish } from "pumphouse";
 
 import { runCase } from "./run-case.js";

@@ -1,4 +1,5 @@
-// Finds and runs the cases of a project. Both sides of the comparison use this file.
+// Finds and runs a project's test cases. Both the Pumphouse handler and the Node worker use this file, and the test
+// compares their results.
 import * as project from "./cases.js";
 
 /** The exported functions by their names, such as `money.roundsToCents`. */
@@ -10,7 +11,10 @@ function findCases(module, prefix) {
 
 export const cases = new Map(findCases(project, ""));
 
-/** Keeps the values apart that JSON would drop or confuse. `value` is what `toJSON` has made of the original. */
+/**
+ * A replacer for `JSON.stringify` that gives distinct texts to values that JSON would drop or confuse. `value` is the
+ * result of `toJSON`, so a date is recognized by its original, `this[key]`.
+ */
 function describe(key, value) {
   if (this[key] instanceof Date) return String(value);
   if (value === undefined || (typeof value === "number" && !Number.isFinite(value))) return `<${value}>`;

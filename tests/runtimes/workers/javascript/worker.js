@@ -11,5 +11,5 @@ if (process.argv.includes("--list")) {
   for await (const line of createInterface({ input: process.stdin })) answer(await runCase(JSON.parse(line)));
 }
 
-// The output may still be on its way.
+// Flush the output, and then exit without waiting for work that a case has left running.
 process.stdout.write("", () => process.exit());

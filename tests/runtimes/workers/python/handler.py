@@ -1,4 +1,4 @@
-"""Runs the cases in Pumphouse."""
+"""Runs the test cases as a Pumphouse handler. The test compares the results with those of worker.py in CPython."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""Finds and runs the cases of a project. Both sides of the comparison use this file."""
+"""Finds and runs a project's test cases, both for the Pumphouse handler and for the CPython worker."""
 
 import inspect
 from types import SimpleNamespace

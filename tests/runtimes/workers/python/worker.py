@@ -13,7 +13,7 @@ def answer(value):
 
 
 def work():
-    """Has one event loop for its whole life, which also runs between the messages."""
+    """Handles all messages with one event loop, which keeps running while it waits for the next one."""
     loop = asyncio.new_event_loop()
     while line := loop.run_until_complete(loop.run_in_executor(None, sys.stdin.readline)):
         if coroutine := run_case(json.loads(line), answer):
@@ -25,5 +25,5 @@ if "--list" in sys.argv:
 else:
     work()
 
-# Doesn't wait for threads that a case has left.
+# Exit without waiting for threads that a case has left running.
 os._exit(0)

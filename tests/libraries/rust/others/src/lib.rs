@@ -1,4 +1,5 @@
-//! Lets `wstd` do its job. `docs/guides/compiled.md` links to this example.
+//! A handler that makes an HTTP request with the crate `wstd`. `docs/guides/compiled.md` links to
+//! this example.
 
 use pumphouse_sdk::{Failure, Message, Outcome};
 

@@ -1,4 +1,4 @@
-// A Lambda function with old versions of its libraries. The message names the one that does its job.
+// A Lambda function that tests old versions of two libraries. The message's body names the library to use.
 package main
 
 import (
