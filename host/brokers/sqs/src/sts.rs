@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use aws_sdk_sts::Client;
-use pumphouse_contract::ports::{AwsKeys, AwsRole, BoxFuture, Sts};
+use pumphouse_contract::ports::{AwsKeys, AwsRole, BoxFuture, Sts, StsError};
 use pumphouse_contract::{TextError, text_error};
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
@@ -21,36 +21,44 @@ pub struct StsClient {
 }
 
 impl Sts for StsClient {
-    fn assume_role<'a>(&'a self, role: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, TextError>> {
+    fn assume_role<'a>(&'a self, role: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, StsError>> {
         Box::pin(async {
             let result = timeout(TIMEOUT, self.request_keys(role)).await;
-            result.unwrap_or_else(|_| Err(text_error!("no answer from STS within {TIMEOUT:?}")))
+            result.unwrap_or_else(|_| {
+                Err(StsError::Unavailable(text_error!("no answer from STS within {TIMEOUT:?}")))
+            })
         })
     }
 }
 
 impl StsClient {
-    async fn request_keys(&self, role: &AwsRole) -> Result<AwsKeys, TextError> {
-        let client = self.client.get_or_try_init(connect).await?;
+    async fn request_keys(&self, role: &AwsRole) -> Result<AwsKeys, StsError> {
+        let client = self.client.get_or_try_init(connect).await.map_err(StsError::Denied)?;
         let request = client
             .assume_role()
             .role_arn(&role.arn)
             .role_session_name(&role.session_name)
             .external_id(&role.external_id);
         let answer = request.send().await.map_err(|error| {
-            let text = calls::from_sdk(&error).text;
-            match error.raw_response() {
-                Some(response) => text_error!("STS answered {}: {text}", response.status()),
-                None => TextError::new(text),
+            let cause = calls::from_sdk(&error);
+            let text = match error.raw_response() {
+                Some(response) => text_error!("STS answered {}: {}", response.status(), cause.text),
+                None => TextError::new(cause.text),
+            };
+            if cause.kind.is_retryable() {
+                StsError::Unavailable(text)
+            } else {
+                StsError::Denied(text)
             }
         })?;
 
-        let keys = answer.credentials.ok_or("the answer of STS contains no keys")?;
+        let incomplete = || StsError::Unavailable("the answer of STS has no valid keys".into());
+        let keys = answer.credentials.ok_or_else(incomplete)?;
         Ok(AwsKeys {
             access_key_id: keys.access_key_id,
             secret_access_key: keys.secret_access_key,
             session_token: keys.session_token,
-            expires: SystemTime::try_from(keys.expiration).map_err(TextError::new)?,
+            expires: SystemTime::try_from(keys.expiration).map_err(|_| incomplete())?,
             region: client.config().region().map(ToString::to_string).unwrap_or_default(),
         })
     }

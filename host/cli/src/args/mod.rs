@@ -142,7 +142,7 @@ pub(crate) struct Logs {
 pub(crate) struct Check {
     #[command(flatten)]
     pub(crate) config: ConfigFile,
-    /// Also try the secrets, brokers, databases and TCP servers; receives nothing and changes nothing
+    /// Also try the secrets, cloud identities and all servers; receives nothing and changes nothing
     ///
     /// Exits with 78 if the host or a subscription can't work, and with 1 if a server doesn't
     /// answer. Warnings don't change the exit code.

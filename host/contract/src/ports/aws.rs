@@ -17,7 +17,18 @@ pub trait Sts: fmt::Debug + Send + Sync {
     ///
     /// # Errors
     /// The text tells the operator why there are no keys.
-    fn assume_role<'a>(&'a self, role: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, TextError>>;
+    fn assume_role<'a>(&'a self, role: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, StsError>>;
+}
+
+/// Why there are no keys for a role.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum StsError {
+    /// The operator must change something, such as the role's trust policy.
+    #[error("{0}")]
+    Denied(TextError),
+    /// A later attempt may succeed.
+    #[error("{0}")]
+    Unavailable(TextError),
 }
 
 /// `grants.aws_role`: a role, and the handler for which the host assumes it.

@@ -6,8 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::time::{Duration, SystemTime};
 
-use pumphouse_contract::TextError;
-use pumphouse_contract::ports::{AwsKeys, AwsRole, BoxFuture, Handler, Sts};
+use pumphouse_contract::ports::{AwsKeys, AwsRole, BoxFuture, Handler, Sts, StsError};
 use pumphouse_sandbox::{HandlerSpec, HttpGrant, InstancePolicy, Sandbox, SandboxSettings};
 use serde_json::json;
 use tokio::time::timeout;
@@ -28,10 +27,10 @@ pub(crate) struct TestSts {
 }
 
 impl Sts for TestSts {
-    fn assume_role<'a>(&'a self, _: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, TextError>> {
+    fn assume_role<'a>(&'a self, _: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, StsError>> {
         Box::pin(async {
             if self.fails.load(SeqCst) {
-                return Err("AccessDenied".into());
+                return Err(StsError::Denied("AccessDenied".into()));
             }
 
             let number = self.issued.fetch_add(1, SeqCst);

@@ -5,7 +5,7 @@ use std::net::TcpListener;
 
 use pumphouse_e2e::TestEnv;
 use pumphouse_e2e::script::handler;
-use pumphouse_test_brokers::Postgres;
+use pumphouse_test_brokers::{Moto, Postgres};
 
 use crate::common::block_on;
 
@@ -14,6 +14,7 @@ pumphouse_e2e::tests! {
     the_store_must_accept_the_host: postgres,
     a_database_must_accept_its_handler: postgres,
     granted_tcp_servers_are_tried: postgres,
+    a_granted_aws_role_is_assumed: sqs,
 }
 
 const OUTAGE: i32 = 1;
@@ -124,4 +125,21 @@ fn granted_tcp_servers_are_tried() {
     // No test listens on port 1, so the connection is refused.
     let closed = with("host = '127.0.0.1:1', private = true");
     assert_rehearsal(&closed, OUTAGE, "can't connect to 127.0.0.1:1: connection refused");
+}
+
+fn a_granted_aws_role_is_assumed() {
+    let moto = block_on(Moto::start()).unwrap();
+    let mut env = env_with("", "grants.aws_role = 'arn:aws:iam::123456789012:role/work'");
+    env.set_var("AWS_ACCESS_KEY_ID", "test");
+    env.set_var("AWS_SECRET_ACCESS_KEY", "hunter2");
+    env.set_var("AWS_REGION", "us-east-1");
+
+    env.set_var("AWS_ENDPOINT_URL_STS", "http://127.0.0.1:1");
+    assert_rehearsal(
+        &env,
+        OUTAGE,
+        "can't assume arn:aws:iam::123456789012:role/work for acme/work",
+    );
+    env.set_var("AWS_ENDPOINT_URL_STS", &moto.endpoint());
+    assert_rehearsal(&env, 0, "0 errors");
 }

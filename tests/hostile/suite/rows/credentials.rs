@@ -7,9 +7,9 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Result, ensure};
 use pumphouse_contract::ports::{
     AwsKeys, AwsRole, BoxFuture, GoogleIam, GoogleToken, GoogleTokenError, GoogleTokenKind,
-    Handler, Sts,
+    Handler, Sts, StsError,
 };
-use pumphouse_contract::{FaultKind, Outgoing, TextError};
+use pumphouse_contract::{FaultKind, Outgoing};
 use pumphouse_sandbox::{Grants, HandlerSpec, LoadedHandler, Sandbox, SecretText};
 
 use super::network::{grant, plan, request, row, to_server};
@@ -138,7 +138,7 @@ fn ask_for_tokens(options: &str, account: &str) -> Outgoing {
 pub(crate) struct TestSts;
 
 impl Sts for TestSts {
-    fn assume_role<'a>(&'a self, _: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, TextError>> {
+    fn assume_role<'a>(&'a self, _: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, StsError>> {
         Box::pin(std::future::ready(Ok(AwsKeys {
             access_key_id: format!("id-{HIDDEN}"),
             secret_access_key: format!("key-{HIDDEN}"),

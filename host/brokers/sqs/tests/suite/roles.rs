@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
-use pumphouse_contract::ports::{AwsRole, Sts};
+use pumphouse_contract::ports::{AwsRole, Sts, StsError};
 use pumphouse_sqs::StsClient;
 use pumphouse_test_brokers::Moto;
 
@@ -41,8 +41,9 @@ async fn a_role_that_trusts_one_tenant_is_assumed_only_for_that_tenant() {
     assert!(keys.expires > SystemTime::now() + Duration::from_secs(1_800));
     assert_eq!(keys.region, "us-east-1");
 
-    let error = sts.assume_role(&AwsRole::new(ARN, "evil/orders")).await.unwrap_err().to_string();
-    assert!(error.starts_with("STS answered 403"), "{error}");
+    let error = sts.assume_role(&AwsRole::new(ARN, "evil/orders")).await.unwrap_err();
+    assert!(matches!(error, StsError::Denied(_)), "{error:?}");
+    assert!(error.to_string().starts_with("STS answered 403"), "{error}");
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! Tries the handlers' service accounts, databases and TCP servers, as a host would use them.
+//! Tries the handlers' cloud identities, databases and TCP servers, as a host would use them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use pumphouse_config::{Config, HandlerConfig, Secret};
 use pumphouse_contract::ports::{
-    Database, DatabaseGrant, DatabaseUnavailable, Databases, GoogleTokenError, GoogleTokenKind,
+    AwsRole, Database, DatabaseGrant, DatabaseUnavailable, Databases, GoogleTokenError,
+    GoogleTokenKind, StsError,
 };
 use pumphouse_net::{Connector, Network, NetworkSettings};
 use pumphouse_runtime::{Note, NoteKind, url_reader};
@@ -28,6 +29,7 @@ type Checks = JoinSet<Option<Note>>;
 /// the TCP servers.
 pub(super) async fn check(config: &Config) -> Vec<Note> {
     let mut checks = Checks::new();
+    check_aws_roles(config, &mut checks);
     check_service_accounts(config, &mut checks);
 
     // Ignore a store whose URL can't be read. That is reported separately, and would otherwise make
@@ -45,6 +47,25 @@ pub(super) async fn check(config: &Config) -> Vec<Note> {
     }
     notes.sort();
     notes
+}
+
+/// Assumes a role once for each handler that has it, because its trust policy can depend on the
+/// tenant.
+fn check_aws_roles(config: &Config, checks: &mut Checks) {
+    let Some(sts) = brokers::sts() else { return };
+    for handler in config.handlers.values() {
+        let Some(arn) = &handler.grants.aws_role else { continue };
+        let (sts, role) = (sts.clone(), AwsRole::new(arn, &handler.name));
+        let problem = format!("can't assume {arn} for {}", handler.name);
+        checks.spawn(async move {
+            let error = sts.assume_role(&role).await.err()?;
+            let kind = match error {
+                StsError::Unavailable(_) => NoteKind::Unreachable,
+                StsError::Denied(_) => NoteKind::Error,
+            };
+            Some(Note { kind, text: format!("{problem}: {error}") })
+        });
+    }
 }
 
 fn check_service_accounts(config: &Config, checks: &mut Checks) {

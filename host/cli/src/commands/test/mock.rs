@@ -6,9 +6,9 @@ use std::time::{Duration, SystemTime};
 use bytes::Bytes;
 use http::{Request, Response, Uri};
 use parking_lot::Mutex;
-use pumphouse_contract::TextError;
 use pumphouse_contract::ports::{
     AwsKeys, AwsRole, BoxFuture, GoogleIam, GoogleToken, GoogleTokenError, GoogleTokenKind, Sts,
+    StsError,
 };
 use pumphouse_sandbox::HttpMock;
 
@@ -129,7 +129,7 @@ impl GoogleIam for ExampleKeys {
 }
 
 impl Sts for ExampleKeys {
-    fn assume_role<'a>(&'a self, _: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, TextError>> {
+    fn assume_role<'a>(&'a self, _: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, StsError>> {
         Box::pin(std::future::ready(Ok(AwsKeys {
             access_key_id: "example-access-key-id".into(),
             secret_access_key: "example-secret-access-key".into(),

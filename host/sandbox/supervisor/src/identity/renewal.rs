@@ -89,7 +89,7 @@ impl Renewer {
         match &self.provider {
             Provider::Aws(_, None) => Err(NO_STS.into()),
             Provider::Aws(role, Some(sts)) => {
-                let keys = sts.assume_role(role).await?;
+                let keys = sts.assume_role(role).await.map_err(TextError::new)?;
                 let lifetime = time_until(keys.expires)?;
                 self.data.send_modify(|data| add_current(&mut data.aws_keys, keys));
                 Ok(lifetime)
