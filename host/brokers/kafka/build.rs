@@ -25,16 +25,17 @@ const PATCHES: [(&str, &str); 4] = [
          void pumphouse_free_batch(void *data);
          #define CONTEXT rd_kafka_opaque(msetr->msetr_rkb->rkb_rk)",
     ),
-    // An uncompressed batch takes the path of a compressed one, because its records need memory
-    // too.
+    // Send an uncompressed batch down the path for compressed ones, which calls our function. Its
+    // records need memory too, so our limits must apply to it.
     (
         "if (hdr.Attributes & RD_KAFKA_MSG_ATTR_COMPRESSION_MASK) {",
         "if ((hdr.Attributes & RD_KAFKA_MSG_ATTR_COMPRESSION_MASK) ||
              (payload_size > 0 && pumphouse_is_our_consumer(CONTEXT))) {",
     ),
     // Our function returns `QUEUE_FULL` for a batch that must wait. The client then fetches the
-    // batch again soon, and reports no error. The patch counts such a batch as a control batch,
-    // which keeps the client from asking for larger responses.
+    // batch again soon, and reports no error. If a response yields no records, the client normally
+    // concludes that it was too small, and asks for larger ones. It doesn't if the response had a
+    // control batch, so the patch counts a waiting batch as one.
     (
         "switch (codec) {",
         "void (*free_batch)(void *) = rd_free;

@@ -61,7 +61,8 @@ pub enum StorageError {
     /// The disk is full. Callers can try again when there is space.
     #[error("the disk of broker file {0} is full: free some space; no confirmed message is lost")]
     DiskFull(Arc<str>),
-    /// A queue has used its share of the disk, which is a third of what the other queues leave.
+    /// A queue has used its share of the disk, which is a third of the space that the other queues
+    /// leave free.
     #[error("the queue and its dead letters have used their share of the broker's disk")]
     DiskShareUsed,
     /// A queue has used its share of the maximum number of messages.

@@ -136,7 +136,7 @@ impl EmbeddedQueues {
         self.0.disk.as_ref()?.writer.failure().map(ToString::to_string)
     }
 
-    /// Completes pending operations, rejects new ones and unlocks the state directory. Receivers
+    /// Completes pending operations, refuses new ones and unlocks the state directory. Receivers
     /// that wait for messages stop waiting. Deliveries that aren't settled yet will be delivered
     /// again.
     pub async fn close(&self) {

@@ -37,7 +37,8 @@
 //!
 //! # Modules
 //!
-//! The crate has four layers. Each uses only those listed before it, `error`, `limits` and `quota`.
+//! The crate has four layers. Each uses only the layers listed before it. All may use `error`,
+//! `limits` and `quota`.
 //!
 //! 1. `queue` decides which message is delivered next. It works in memory, for both kinds of
 //!    broker.

@@ -21,8 +21,8 @@ pub(crate) const MAX_PEEK_BYTES: usize = 8 << 20;
 const INDEX_BYTES_PER_MESSAGE: usize = 300;
 
 /// The limits of a broker. The limits on messages and bytes apply to all queues together. One queue
-/// and its dead letters may use a third of what the other queues leave free. The durable broker
-/// shares its disk in the same way.
+/// and its dead letters may use a third of what the other queues leave free: 200,000 of a million
+/// messages, if the others have 400,000. The durable broker shares its disk in the same way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
     /// Maximum size of a message in bytes: body, headers, content type and ordering key together.

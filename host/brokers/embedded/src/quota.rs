@@ -1,8 +1,9 @@
 //! Shares the broker's room (its limits on messages, memory and disk space) between its queues.
 //!
-//! A queue accepts a new message only if twice as much room stays free as the queue uses. It
-//! therefore gets a third of what the other queues leave, and needs no configured share. Network
-//! switches share their buffers in the same way.
+//! A queue accepts a new message only if the broker's free room stays at least twice as large as
+//! the queue. With room for 900 messages, a first queue is full at 300, and a second at 200. So a
+//! queue gets a third of what the others leave, and needs no configured share. Network switches
+//! share their buffers in the same way.
 //!
 //! A dead letter counts towards the queue that it came from. Rejecting and redriving only move a
 //! message within that share, so they also work if the queue is full.
@@ -31,8 +32,8 @@ const RECENT_IDS_DIVISOR: usize = 4;
 pub(crate) enum Admission {
     /// A sender published it.
     New,
-    /// It is a dead letter with a long description of its rejection. Unlike a `Replacement`, it
-    /// must leave room, so that a handler can't fill the broker with long descriptions.
+    /// It is a dead letter with a long description of its rejection. Unlike other dead letters, it
+    /// must leave some room free, so that a handler can't fill the broker with long descriptions.
     LongCopy,
     /// It is a dead letter or a redriven message, whose original is removed next.
     Replacement,

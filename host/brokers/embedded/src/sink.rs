@@ -76,8 +76,8 @@ impl QueueSink {
 
         let (usage, admission) = match self.backend.queues.origin_of(&message.headers) {
             Some(origin) => (Arc::clone(&origin.usage), admission),
-            // The dead letter came from another broker, so no original is removed from this one. It
-            // counts as a new message.
+            // A full broker normally accepts a dead letter, because removing its original frees as
+            // much room. This one's original is in another broker, so it counts as a new message.
             None if is_copy => (Arc::clone(&queue.usage), Admission::New),
             None => (Arc::clone(&queue.usage), admission),
         };
@@ -95,8 +95,8 @@ impl QueueSink {
 }
 
 fn admission_of(outgoing: &Outgoing) -> Admission {
-    // Any sender could set the header of a redrive, to get into a full queue. So require a
-    // deduplication id too, which only the host can set.
+    // A full queue still accepts a redriven message, which we recognize by a header. But any sender
+    // could set that header. So require a deduplication id too, which only the host can set.
     let is_redriven =
         outgoing.deduplication_id.is_some() && outgoing.headers.get(names::REDRIVEN_FROM).is_some();
     match &outgoing.rejection {

@@ -300,7 +300,8 @@ async fn publish_until_refused(queue: &TestQueue, body: &str) -> (Vec<String>, P
     }
 }
 
-/// A queue fills its share of the disk, with messages that get rejected.
+/// A queue fills its share of the disk. Rejecting all its messages must still work, and removing
+/// the dead letters must shrink the database.
 async fn filling_the_disk(directory: &Path) {
     mount(&["-t", "tmpfs", "-o", "size=96m", "none"], directory);
     let queue = open(directory).await;

@@ -254,8 +254,9 @@ impl Findings {
     }
 }
 
-/// Returns the text of a warning if existing records will run despite `start = "latest"`. That
-/// happens in a partition without a commit, if the group has a commit for another partition.
+/// Returns the text of a warning if the handler will get existing records despite
+/// `start = "latest"`. That setting applies only to a group without any commit. If the group has a
+/// commit for one partition, a partition without one is read from its beginning.
 fn find_old_records(
     inspector: &Inspector<'_>,
     spec: &SourceSpec,

@@ -11,10 +11,11 @@
 //! ```
 //!
 //! Kafka remembers one offset for each partition and group, and a short text next to it: the
-//! *metadata* of the commit. That text turns the log into a queue.
+//! *metadata* of the commit. A queue needs state for single messages, and we keep that state in the
+//! text:
 //!
-//! - A source lists its unsettled records there, each with its count and its delay. It commits
-//!   before it delivers, so the count survives a crash.
+//! - A source lists its unfinished records there, each with its number of deliveries and its retry
+//!   delay. It commits before it delivers, so a delivery is counted even if the host crashes.
 //! - A reader of dead letters lists the records there that were redriven or discarded.
 //!
 //! Each layer uses only the layers after it:

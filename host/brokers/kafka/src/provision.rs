@@ -23,8 +23,9 @@ const DEAD_LETTER_RETENTION_MS: &str = "2592000000";
 /// because the topic must take any record that its source allows. By default, Kafka takes no
 /// request above 100 MiB. Some managed services stop at 8 MiB.
 const DEAD_LETTER_SIZE_LIMITS: [&str; 2] = ["104857600", "8388608"];
-/// A made-up group. Kafka's list silently omits the groups that we may not describe. Asking for
-/// this group's commits fails instead, which reveals the missing permission.
+/// A made-up group. When we list the groups, Kafka silently omits those that we may not describe.
+/// So we also ask for the commits of this group. That request succeeds only with a permission that
+/// covers all groups, so its failure reveals that the list may be incomplete.
 const PROBE_GROUP: &str = "any-other-group";
 /// How many times to look for a new topic. The servers learn about it one after another.
 const CREATION_CHECKS: u32 = 50;

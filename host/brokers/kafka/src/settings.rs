@@ -68,8 +68,8 @@ pub(crate) enum Role {
     Source(SourceSpec),
 }
 
-/// The group whose offsets say which dead letters of a topic are removed. It starts with the
-/// topic's name, so that a permission for a prefix covers both.
+/// The group whose offsets say which dead letters of a topic are removed. Its name starts with the
+/// topic's name, so that one prefix in Kafka's permissions matches both the topic and the group.
 pub(crate) fn dead_letter_group(topic: &str) -> String {
     format!("{topic}{DEAD_LETTER_GROUP_SUFFIX}")
 }

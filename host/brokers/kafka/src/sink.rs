@@ -103,9 +103,9 @@ impl Sink for TopicSink {
             }
 
             self.try_publish(&message).await.map_err(|error| {
-                // An error without a code is about the client, such as a certificate that it
-                // refuses. Give it a general code, because `refused_only_if` would otherwise blame
-                // the message.
+                // `refused_only_if` blames the message for an error without a code. But here such
+                // an error is about the client, which may have a bad certificate. So give the error
+                // a general code.
                 let error = Error { status: error.status.or(Some(Code::Fail)), ..error };
                 let can_shrink = message.rejection.is_some();
                 error

@@ -1,8 +1,9 @@
 //! Converts between Kafka's records and the host's messages.
 //!
 //! A record can have what a message can't: a binary key, a null body, or a header with a null
-//! value. The message represents these with a prefix and with marker headers. If the host publishes
-//! the message again, for example as a dead letter, they turn back into the original.
+//! value. In the message, a binary key becomes base64 with a prefix, and an extra *marker* header
+//! says which value was null. If the host publishes the message again, for example as a dead
+//! letter, the new record gets the original key and null values back.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -25,11 +26,11 @@ use crate::client::ffi;
 const BINARY_KEY: &str = "base64:";
 /// A message with this header and an empty body is a record with a null value: a tombstone.
 const NULL_BODY: &str = "kafka-null-body";
-/// A header with this name marks a null header. Its value is the null header's name, and the null
-/// header itself appears as empty.
+/// The marker for a header with a null value. If a record's header `trace` is null, the message has
+/// an empty `trace`, and `kafka-null-header: trace`.
 ///
-/// If the record also has a really empty header with that name, the value is `NAME[N]`. `N` is the
-/// null header's index among the empty and null headers of that name.
+/// If the record has an empty `trace` followed by a null one, the marker says `trace[1]`. The index
+/// counts only the empty and null headers of that name.
 const NULL_HEADER: &str = "kafka-null-header";
 /// An estimate of the memory that an empty record needs.
 const RECORD_OVERHEAD: usize = 256;
@@ -146,7 +147,8 @@ impl Parts {
 
         for (name, value) in self.headers {
             // Drop markers that a sender has set, because they would make an empty value look like
-            // null. Also drop stale delivery counts (C-6).
+            // null. Also drop headers with the name of a delivery counter. They are left over from
+            // an earlier delivery, so their counts are wrong (C-6).
             if name == NULL_BODY || name == NULL_HEADER || names::COUNTERS.contains(&&*name) {
                 continue;
             }

@@ -103,8 +103,8 @@ impl Broker for RabbitmqBroker {
         let bindings = routing_keys.into_iter().map(route).collect();
         let spec = SourceSpec { queue: queue?, kind, bindings, republish, ..SourceSpec::default() };
         // A quorum queue that the host creates moves rejected and expired messages to the queue
-        // `NAME.dropped`. List that queue even without `provision = "create"`, because an earlier
-        // start of the host may have created it.
+        // `NAME.dropped`. Report that queue in `failed_messages` even without
+        // `provision = "create"`, because an earlier start of the host may have created it.
         let dropped = SinkSpec::to_queue(&spec.dropped_queue()).into_endpoint(connection);
         let failed_messages = if kind == Kind::Quorum { vec![dropped] } else { Vec::new() };
         Some(SourceConfig { failed_messages, ..to_source(connection, spec) })

@@ -34,8 +34,9 @@ impl Rabbitmq {
     /// Whether RabbitMQ has a memory or disk alarm that would block the checks of `queue`. Always
     /// false if there is no queue to check.
     ///
-    /// An alarm blocks the requests that check a queue, and may last until a subscription has
-    /// emptied its queue. So callers postpone their checks during an alarm, and let the host start.
+    /// An alarm blocks the requests that check a queue, and may last until this host has consumed
+    /// enough messages to free the space. Waiting for it could therefore take forever. So callers
+    /// postpone their checks during an alarm, and let the host start.
     async fn has_alarm(&self, queue: Option<&str>) -> Result<bool, ProvisionError> {
         let Some(queue) = queue else { return Ok(false) };
         management::has_alarm(&self.client).await.map_err(|error| {
@@ -57,9 +58,9 @@ impl Rabbitmq {
         };
         let mut info = Box::pin(inspect::source(&self.client, source, spec, &queue)).await;
 
-        // RabbitMQ fills the queue in `native.dead_letter`, and the host only reads it. So the
-        // checks for destinations never see that queue, and we check it here. If it is missing,
-        // `provision::source` above reports that.
+        // Check the queue in `native.dead_letter` here. RabbitMQ moves messages there itself, so
+        // the host never opens it as a destination, which would check it. If that queue is missing,
+        // `provision::source` above has reported that.
         if let Some(native) = source.native_dead_letter() {
             let reader: &SourceSpec = native.reader.endpoint.settings()?;
             if let Ok(dead_letters) = management::get_queue(&self.client, &reader.queue).await {
@@ -211,9 +212,9 @@ impl Connection for Rabbitmq {
         })
     }
 
-    /// Whether RabbitMQ itself moves the source's failed messages to `destination`. Only the
-    /// configuration decides that. RabbitMQ does add a header that names the queue from which it
-    /// has moved a message, but a sender can forge that header.
+    /// Whether RabbitMQ itself moves the source's failed messages to `destination`. We answer from
+    /// the configuration alone. A moved message does have a header that names its old queue, but a
+    /// sender can forge that header.
     fn moves_messages<'a>(
         &'a self,
         source: &'a SourceConfig,

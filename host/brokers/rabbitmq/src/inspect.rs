@@ -189,8 +189,9 @@ async fn find_dead_letters(
         Err(error) => return (None, unknown(&error.text)),
     };
 
-    // Messages in `NAME.dropped` deserve a warning only if the subscription sends none there on
-    // purpose. Without `dead_letter`, its rejected messages do belong there.
+    // The host creates `NAME.dropped` to catch the messages that RabbitMQ would drop from the queue
+    // `NAME`. Warn about messages there, unless the subscription sends them there on purpose: by
+    // naming that queue as a destination, or by having no `dead_letter`.
     let should_be_empty =
         *target == spec.dropped_queue() && spec.has_dead_letter && !spec.uses_dropped_queue;
     let warning = match none_if_missing(management::get_depth(client, target).await) {

@@ -18,8 +18,9 @@
 //!   lasts as long as the connection that delivered the message.
 //! - A *deferred* message is one that waits for a retry. RabbitMQ can't delay it, so the host keeps
 //!   it unsettled, and returns it to the queue when its delay is over.
-//! - A quorum queue counts deliveries, but a classic queue doesn't. There, the host can *republish*
-//!   a deferred message: it publishes a copy that carries the count, and removes the original.
+//! - A quorum queue counts deliveries, but a classic queue doesn't. On a classic queue, the host
+//!   can *republish* a deferred message: it publishes a copy that carries the count, and removes
+//!   the original.
 //! - During a memory or disk *alarm*, RabbitMQ still delivers messages, but accepts none.
 //!
 //! Each layer uses only the layers after it:

@@ -4,6 +4,10 @@
 //! caused those deliveries. So the host refuses a subscription whose retries could reach the limit.
 //! If a message still gets close to the limit, the source republishes it. The copy is a new message
 //! to the queue, so the queue counts its deliveries from zero.
+//!
+//! A limit comes from the queue's arguments, or from a *policy*, which the host sees only if
+//! `management_port` is set. In a subscription's table `native`, an operator can state the limit,
+//! and the queue to which RabbitMQ moves messages that exceed it.
 
 use pumphouse_contract::decide::MAX_UNFINISHED_CALLS;
 use pumphouse_contract::{TextError, text_error};
@@ -12,9 +16,9 @@ use crate::management::{Lifetime, Queue};
 use crate::settings::{Kind, NO_LIMIT, Purpose, Route, SourceSpec};
 
 const DEFAULT_LIMIT: i64 = 20;
-/// How many deliveries a message may still need after it has used up `max_deliveries`. The host may
-/// die during a call, and the crash guard allows `MAX_UNFINISHED_CALLS` such calls before it gives
-/// up on the message (C-17). Rejecting the message takes one more delivery.
+/// How many deliveries a message may still need after it has used up `max_deliveries`. If the host
+/// dies while it handles a message, it tries again, and gives up on the message only after
+/// `MAX_UNFINISHED_CALLS` such attempts (C-17). Rejecting the message takes one more delivery.
 const RESERVE: u32 = MAX_UNFINISHED_CALLS + 1;
 pub(crate) const REMOVE_LIMIT_ADVICE: &str = "give the queue a policy with a `delivery-limit` of -1, which the host sees through `management_port`";
 
@@ -64,8 +68,9 @@ impl Limit {
                 "reading a dead letter counts as a delivery, and RabbitMQ removes it after {max}; {REMOVE_LIMIT_ADVICE}"
             )),
             (Self::Drops(max), Purpose::Subscription { budget, handlers, .. }) => {
-                // `budget` is the subscription's `max_deliveries`. Its handlers share a message's
-                // count, and each handler after the first can need one more delivery (C-20).
+                // `budget` is the subscription's `max_deliveries`. Each handler of the subscription
+                // after the first can cost a message one more delivery, so reserve those too
+                // (C-20).
                 let max_budget = max.saturating_sub(RESERVE + handlers.saturating_sub(1));
                 let problem = format!("RabbitMQ drops a message after {max} deliveries");
                 match budget {
@@ -106,12 +111,12 @@ fn may_hide_limit(queue: &Queue, spec: &SourceSpec) -> bool {
     queue.kind == Kind::Quorum && spec.has_hidden_policy && moves_to(queue, spec).is_none()
 }
 
-/// The limit that the operator has stated in `native.delivery_limit`, for a queue whose policy may
-/// hide a limit from the host.
+/// The limit that the operator has stated in `native.delivery_limit`. `None` if the host needn't
+/// take the operator's word, because no hidden policy could make the queue drop messages.
 ///
-/// `None` if `native` also names a dead-letter queue. The operator may wrongly believe that
-/// `native` configures an existing queue, so we don't trust a claim that the queue moves messages.
-/// The queue's own settings must show that.
+/// Also `None` if `native` names a dead-letter queue. The operator may believe that this makes an
+/// existing queue move its messages there, but the host never changes an existing queue. So we rely
+/// on a move only if the queue's own settings show it.
 fn stated_limit(queue: &Queue, spec: &SourceSpec) -> Option<i64> {
     let native = spec.native.as_ref().filter(|native| native.dead_letter.is_none())?;
     may_hide_limit(queue, spec).then_some(native.limit)
@@ -161,9 +166,9 @@ pub(crate) fn check_queue(queue: &Queue, spec: &SourceSpec) -> Result<(), TextEr
         ));
     }
 
-    // A queue with `x-delivery-limit = -1` passes the next check, although a policy could still
-    // limit it. We allow that because the host creates its dead-letter queues that way, and a
-    // subscription must be able to read one of them.
+    // Refuse a queue if a policy that we can't see may drop its messages. Make an exception for
+    // `x-delivery-limit = -1`, although a policy could limit such a queue too. The host creates its
+    // dead-letter queues with that argument, and a subscription must be able to read them.
     if may_hide_limit(queue, spec) && !is_stated && queue.delivery_limit != Some(NO_LIMIT) {
         let advice = match queue.dead_letter_route {
             Some(_) => "name the queue behind its dead-letter exchange in `native`",

@@ -90,8 +90,8 @@ pub(crate) async fn get_queue_with(
 }
 
 /// Reads a queue's type, arguments and policy from the management plugin. Unlike requests over
-/// AMQP, this works during an alarm. It doesn't read the flags `durable`, `exclusive` and
-/// `auto_delete`, so the result's `lifetime` may be wrong.
+/// AMQP, this works during a memory or disk alarm. It doesn't read the flags `durable`, `exclusive`
+/// and `auto_delete`, so the result's `lifetime` may be wrong.
 pub(crate) async fn get_queue_over_http(client: &Client, name: &str) -> Result<Queue, Error> {
     let policy = policy::read(client, name).await?;
     let path = format!("{}?disable_stats=true", policy::queue_path(client, name));
@@ -119,7 +119,7 @@ fn to_queue(queue: Value<'_>, policy: &Policy) -> Result<Queue, Error> {
     };
 
     // If both an argument and the policy set a limit, the lower one applies, as in RabbitMQ. A
-    // negative number means no limit, so the comparison is unsigned.
+    // negative number means no limit. Comparing as unsigned makes it the largest.
     let argument = |key: &str| queue.get("arguments").get(&format!("x-{key}"));
     let limit = |key| {
         let limits = argument(key).integer().into_iter().chain(policy.integer(key));

@@ -45,11 +45,12 @@ pub(crate) async fn source(
     Ok(queue)
 }
 
-/// Fails unless the source can safely start during an alarm.
+/// Fails unless the source can safely start during a memory or disk alarm, when RabbitMQ delivers
+/// messages but accepts none.
 ///
-/// Each restart of the host counts as a delivery for the messages that it holds. During an alarm,
-/// the host can't republish them to reset that count. So the source starts only if no limit can
-/// drop a message.
+/// Each restart of the host counts as a delivery for the messages that it holds. Near the queue's
+/// delivery limit, the host normally resets a message's count by replacing it with a copy. During
+/// an alarm, it can't publish that copy. So the source starts only if no limit can drop a message.
 pub(crate) async fn check_during_alarm(client: &Client, spec: &SourceSpec) -> Result<(), Error> {
     let wait = |why: &str| {
         Error::unavailable(format!(

@@ -68,8 +68,8 @@ fn review_one(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
 /// an error, because the queue may have another limit, which the host learns only when it starts.
 fn check_limit(subscription: &SubscriptionView<'_>, spec: &SourceSpec, report: &Report<'_>) {
     let queue = Queue { kind: spec.kind, ..Queue::default() };
-    // `native` states the limit, so the default doesn't apply. The host checks that limit when it
-    // starts.
+    // The subscription's table `native` states the queue's limit, so the default doesn't apply. The
+    // host checks that limit when it starts.
     if spec.native.is_some() {
         return;
     }
@@ -77,9 +77,9 @@ fn check_limit(subscription: &SubscriptionView<'_>, spec: &SourceSpec, report: &
 
     let key = format!("{}.max_deliveries", subscription.path);
     let key = if report.is_set(&key) { &key } else { &subscription.path };
-    // The warning advises a policy that the host sees through `management_port`. We can't read
-    // policies here, so don't warn if that port is set. Otherwise, the warning would stay after the
-    // operator has followed the advice.
+    // The warning tells the operator to lift the limit with a policy, and to set `management_port`.
+    // We have no connection here, so we can't see that policy. Don't warn if the port is set, or
+    // the warning would stay after the operator has followed it.
     if subscription.source.endpoint.provision != Provision::Create && spec.has_hidden_policy {
         let message = format!(
             "the host won't start if queue {} has the default limit: {problem}",
@@ -118,8 +118,9 @@ fn check_loops(subscription: &SubscriptionView<'_>, spec: &SourceSpec, report: &
     }
 }
 
-/// Reports a subscription with another source that uses `owner`'s `NAME.dropped` as a destination.
-/// A tenant can read all messages in its destinations, so it would see the messages of `owner`.
+/// `dropped` is the `NAME.dropped` of `owner`'s source. Reports any subscription that reads another
+/// source, and uses `dropped` as a destination. A tenant can read all messages in its destinations,
+/// so it would see the messages of `owner`.
 fn check_dropped_is_not_shared(
     owner: &SubscriptionView<'_>,
     dropped: &Endpoint,

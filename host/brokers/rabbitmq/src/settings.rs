@@ -48,12 +48,14 @@ pub(crate) struct SourceSpec {
     /// Whether a retry on a classic queue publishes a copy of the message that carries its delivery
     /// count. A classic queue doesn't count deliveries itself.
     pub(crate) republish: bool,
-    /// Whether the subscription has a `dead_letter`. Otherwise RabbitMQ routes its rejections.
+    /// Whether the subscription has a `dead_letter`. If it has none, RabbitMQ passes rejected
+    /// messages to the queue's dead-letter exchange, if there is one.
     pub(crate) has_dead_letter: bool,
     /// Whether a subscription reads the queue without `management_port`, so that the host can't see
     /// the queue's policy.
     pub(crate) has_hidden_policy: bool,
-    /// Whether the subscription names `NAME.dropped` as a destination for its failed messages.
+    /// Whether the subscription names the queue from `dropped_queue` as a destination for its
+    /// failed messages.
     pub(crate) uses_dropped_queue: bool,
     pub(crate) native: Option<Native>,
     pub(crate) purpose: Purpose,

@@ -47,8 +47,8 @@ impl RabbitmqSink {
         self.provisioned.get_or_try_init(provision).await.copied()
     }
 
-    /// Checks or creates the destination before its first use, if that hasn't happened yet. The
-    /// step is skipped if the sink is opened while RabbitMQ has a memory or disk alarm.
+    /// Checks or creates the destination before its first use, if that hasn't happened yet. Opening
+    /// the sink normally does that, but can't while RabbitMQ has a memory or disk alarm.
     async fn provision_late(&self) -> Result<(), PublishError> {
         let result = self.provision().await;
         result.map_err(|error| PublishError::Unavailable(self.name.clone(), error.to_string()))

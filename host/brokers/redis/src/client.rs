@@ -159,8 +159,8 @@ fn parse_url(url: &str) -> Result<(Target, bool), TextError> {
         _ => return Err(invalid()),
     };
 
-    // Refuse a password with `/`, `?` or `#`. The parser would take a part of it for the host's
-    // name, which errors show.
+    // Refuse a password with `/`, `?` or `#`. The parser would take a part of the password for the
+    // server's name, and an error about that name would then reveal it.
     if rest.split_once(['/', '?', '#']).is_some_and(|(_, after_host)| after_host.contains('@')) {
         return Err(
             "redis.url has `/`, `?` or `#` in its password; write them as %2F, %3F and %23".into(),

@@ -18,11 +18,11 @@
 //! Redis has no leases or delays, so we keep both in the pending entries. An entry is *due*, which
 //! means ready for another delivery, when it has been idle for long enough:
 //!
-//! - A leased entry belongs to a consumer whose name has the lease. With `pumphouse-60000`, it is due
-//!   after a minute.
+//! - A leased entry belongs to a consumer whose name includes the lease's length in milliseconds.
+//!   An entry of the consumer `pumphouse-60000` is due after a minute.
 //! - Delays vary too much to have a consumer for each. So all deferred entries belong to the
-//!   consumer `pumphouse`, and are due after seven days. To delay an entry for a minute, we set its
-//!   idle time to seven days less one minute.
+//!   consumer `pumphouse`, and are due after seven idle days. Redis lets us set an entry's idle
+//!   time. To delay an entry for a minute, we set it to one minute short of seven days.
 //!
 //! Each layer uses only the layers after it:
 //!

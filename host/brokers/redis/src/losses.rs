@@ -82,8 +82,8 @@ impl Losses {
 
     /// Records `now`, the number of entries that were ever added to the stream. Redis never lowers
     /// it, so a number below `before` means that the server has lost writes. The caller gets
-    /// `before` from `added_entries` before it sends its request, because answers can be handled
-    /// out of order.
+    /// `before` from `added_entries` before it sends its request. We can't compare with the latest
+    /// number instead: answers can be handled out of order, and a late one would look like a loss.
     pub(crate) fn record_added_entries(&self, before: u64, now: u64) {
         let mut state = self.state.lock();
         state.added_entries = now;

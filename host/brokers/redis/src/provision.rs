@@ -118,8 +118,8 @@ impl Admin<'_> {
                 true => StartingPoint::Latest,
                 false => StartingPoint::Earliest,
             };
-            // Add the server's warnings here. The check of the source normally returns them, but it
-            // has failed because of the missing group.
+            // Report the warnings about the server's settings here. `provision` normally returns
+            // them, but when it only validates, a missing group makes it fail instead.
             return Ok(Position {
                 start,
                 warnings: self.check_server().await?,

@@ -4,8 +4,8 @@
 //!
 //! Redis can't sort pending entries by the time since their last delivery. So a search reads all of
 //! them, and blocks the server for about 10 ms per 100,000. A source therefore searches only once a
-//! second, and when a delay that it has set ends. After each search it pauses, and the pause grows
-//! with the number of pending entries.
+//! second, and also when a delay that it has set itself ends. After each search it pauses, and the
+//! pause grows with the number of pending entries.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -89,7 +89,8 @@ impl Sink for StreamSink {
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
         Box::pin(async {
             self.read_depth().await.map_err(|error| match error.kind {
-                // Otherwise the host would take a denial for an outage, and wouldn't warn about it.
+                // Report a missing permission as a refusal, so that the host warns about it.
+                // `into_publish_error` would report it as an outage.
                 ErrorKind::Denied => PublishError::Refused(self.name().to_owned(), error.text),
                 _ => error.into_publish_error(self.name(), false),
             })

@@ -29,9 +29,9 @@ use crate::wire::{self, Field, Limits};
 /// The longest delay or lease. It must equal `DEFERRED_IDLE_TIME` in `common.lua`.
 const MAX_DELAY: Duration = Duration::from_hours(7 * 24);
 
-/// Limits a script's timeout to the receive's wait plus this margin. The host drops a receive five
-/// seconds after its wait has ended. The script must time out before that, because only our own
-/// timeout replaces a connection that has stopped answering.
+/// A script times out at most this long after the receive's wait has ended. One second later, our
+/// caller would drop the receive. Our timeout must come first, because only it replaces a
+/// connection that has stopped answering.
 const RECEIVE_MARGIN: Duration = Duration::from_secs(4);
 
 pub(crate) const CAPABILITIES: Capabilities = Capabilities {
@@ -240,8 +240,9 @@ impl GroupSource {
         let to_result = |(index, settlement)| {
             let (kind, text) =
                 match reply.as_ref().map(|words| words.get(index).map(String::as_str)) {
-                    // "lost" means that somebody has deleted the entry. Report success, so that a
-                    // running call isn't aborted: the entry can't be delivered again.
+                    // "lost" means that somebody has deleted the entry. Report success anyway. An
+                    // error would abort a running call, which is needless: no other host can get
+                    // the entry now.
                     Ok(Some("settled" | "lost")) => return Ok(()),
                     Ok(_) => (ErrorKind::Gone, "the entry was acknowledged or delivered again"),
                     Err(error) => (error.kind, error.text.as_str()),

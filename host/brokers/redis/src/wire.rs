@@ -43,7 +43,8 @@ pub(crate) struct Limits {
 
 impl Limits {
     const MESSAGES: Self = Self { bytes: 16 << 20, fields: 10_000 };
-    /// The largest message must fit together with its rejection metadata.
+    /// Higher than `MESSAGES`, because a dead letter is a message plus the fields about its
+    /// rejection.
     pub(crate) const DEAD_LETTERS: Self = Self { bytes: 17 << 20, fields: 11_000 };
 
     pub(crate) fn of(stream: &Stream) -> Self {
@@ -66,9 +67,9 @@ pub(crate) fn is_reserved(name: &str) -> bool {
 
 /// Returns the message without its id and time.
 pub(crate) fn decode(mut fields: Vec<Field>, body_field: &str) -> Message {
-    // An empty body field stays a header. Otherwise a redrive couldn't tell it from a missing one.
-    // The exception is a dead letter: `encode` always adds its first body field, even for an empty
-    // body.
+    // An empty body field stays a header. If it became an empty body, a redrive couldn't tell
+    // whether the original entry had that field. A dead letter is different: `encode` always gives
+    // it a body field first, even an empty one, so we always take that field as the body.
     let is_dead_letter = fields.iter().any(|(name, _)| name == names::REJECTION_REASON.as_bytes());
     let body = take_first(&mut fields, body_field, |value| is_dead_letter || !value.is_empty());
     let is_text = |value: &[u8]| !value.is_empty() && str::from_utf8(value).is_ok();
@@ -118,7 +119,8 @@ fn plain_name(name: &[u8]) -> Option<&str> {
 }
 
 /// Decodes a hexadecimal name only if [`to_header`] would have encoded it. Otherwise a sender on
-/// another broker could forge a field such as `rejectionReason`.
+/// another broker could forge a field such as `rejectionReason`, by spelling its name in
+/// hexadecimal.
 fn to_field_name(header: &str) -> Cow<'_, [u8]> {
     let decoded = header.strip_prefix(HEX_NAME).and_then(|text| hex::decode(text).ok());
     decoded.filter(|name| plain_name(name).is_none()).map_or(header.as_bytes().into(), Cow::Owned)
@@ -134,8 +136,8 @@ pub(crate) fn encode<'a>(
     }
 
     // Refuse a header with the name of the body's field, because most clients would show that
-    // header instead of the body. Only a handler's message is refused: a dead letter must keep
-    // both.
+    // header instead of the body. We refuse only a message that a handler publishes. A dead letter
+    // must be stored in any case, so it gets both fields.
     let (body_field, is_published) = (&stream.body_field, stream.role == Role::Publishing);
     if is_published && !message.body.is_empty() && message.headers.get(body_field).is_some() {
         return Err(text_error!("header {body_field:?}: the field with this name gets the body"));

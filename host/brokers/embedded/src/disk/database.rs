@@ -455,9 +455,9 @@ fn connect(path: &Path) -> rusqlite::Result<Connection> {
     Ok(connection)
 }
 
-/// Whether an earlier start had a database that is now missing or empty. The log or the reserve
-/// file proves an earlier start: closing the database keeps the log, and only a full disk removes
-/// the reserve.
+/// Whether an earlier start had a database that is now missing or empty. We recognize an earlier
+/// start by its other files. The log stays even after the database is closed, and the reserve file
+/// stays unless the disk was full.
 fn is_lost(path: &Path) -> bool {
     let was_used = wal_path(path).exists() || path.with_file_name(RESERVE_FILE).exists();
     was_used && is_empty(path)

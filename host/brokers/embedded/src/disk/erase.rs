@@ -1,4 +1,5 @@
-//! Erases removed messages from the database's files, soon after a dead letter was removed.
+//! Erases removed messages from the database's files, soon after a dead letter was removed. An
+//! operator who discards a dead letter expects its data to be gone.
 //!
 //! A deleted row stays readable in the write-ahead log and in unused pages. That includes the
 //! original of a dead letter, which was acknowledged like any other message. We don't overwrite

@@ -32,9 +32,9 @@ const FULL_DISK_RETRY: Duration = Duration::from_secs(1);
 /// The space on a full disk that only receiving and settling may use.
 const MIN_FREE_BYTES: usize = 2 << 20;
 
-/// A mostly unused database shrinks once its unused pages exceed a threshold. The threshold is a
-/// sixteenth of the disk's free space, but at least `MIN_SHRINK_BYTES` and at most
-/// `MAX_SHRINK_BYTES`.
+/// A database that is more than half unused shrinks, if its unused pages exceed a sixteenth of the
+/// disk's free space. These two constants bound that threshold: with 1 GiB free it is 64 MiB, but
+/// with 100 GiB free it is only 256 MiB.
 const MIN_SHRINK_BYTES: usize = 1 << 20;
 const MAX_SHRINK_BYTES: usize = 256 << 20;
 
@@ -182,7 +182,8 @@ impl WriterThread {
         }
 
         // Don't erase while the disk is full. Erasing returns space to the file system, where
-        // another program could take it, and settling needs that space.
+        // another program could take it. We need that space to record acks, or the queues could
+        // never drain.
         let checked = self.recover_if_due();
         self.check(checked).is_some() && self.last_found_full.is_none()
     }
@@ -351,8 +352,9 @@ impl WriterThread {
     }
 
     fn checkpoint_if_due(&mut self) -> rusqlite::Result<()> {
-        // While the disk is full, let the database file grow immediately, before another program
-        // takes the space. If the file can't grow later, the log can't be emptied, and all writes
+        // New pages wait in SQLite's write-ahead log, and the database file grows only when a
+        // checkpoint copies them. While the disk is full, do that immediately, before another
+        // program takes the space. Otherwise the log couldn't be emptied, and all writes would
         // fail.
         if self.last_found_full.is_some() && self.database.space()?.growth > 0 {
             self.database.flush_wal()?;

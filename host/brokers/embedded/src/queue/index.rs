@@ -68,7 +68,8 @@ enum Availability {
     Settling(Mono),
     /// Released, and available from this time on.
     Delayed(Mono),
-    /// Published with a delay. It joins the messages of its key when the delay ends.
+    /// Published with a delay. It lines up behind the other messages of its key only when the delay
+    /// ends.
     Scheduled(Mono),
 }
 

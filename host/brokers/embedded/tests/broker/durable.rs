@@ -256,7 +256,7 @@ async fn an_invalid_database_is_reported_and_left_unchanged() {
     assert_eq!(std::fs::read(&path).unwrap().len(), 10_000, "it is left alone");
 }
 
-/// Otherwise the broker would confirm messages that it writes to a deleted file.
+/// If the broker carried on, it would confirm messages that it writes to a deleted file.
 #[tokio::test]
 async fn the_broker_fails_if_its_file_is_replaced() {
     let queue = TestQueue::durable().await;

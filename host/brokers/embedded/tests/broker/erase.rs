@@ -1,4 +1,6 @@
-//! Discarded dead letters don't stay readable in the durable broker's files.
+//! Discarded dead letters don't stay readable in the durable broker's files. The broker erases them
+//! by rewriting its whole database. If the database is too large for that, it cuts off the unused
+//! pages instead.
 
 use std::fs;
 use std::path::Path;

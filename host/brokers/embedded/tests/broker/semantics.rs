@@ -393,6 +393,8 @@ async fn all_operations_fail_after_closing(queue: TestQueue) {
 }
 
 async fn s_6_huge_keys_keep_their_order_and_count_in_a_peek(mut queue: TestQueue) {
+    // The keys differ only in their last byte. Each has 3 MiB, so a peek, which returns at most 8
+    // MiB, has room for two of the three messages.
     let [a, b] = ["a", "b"].map(|end| "k".repeat(3 << 20) + end);
     queue.publish(Some(&a), "a1").await;
     if queue.directory.is_some() {

@@ -55,7 +55,8 @@ async fn with_stopped_clock<T>(future: impl Future<Output = T>) -> T {
 /// Lets `waiter` start to wait, then runs `trigger`, and waits for both. Returns the result of
 /// `waiter`.
 async fn wake<T>(waiter: impl Future<Output = T>, trigger: impl Future) -> T {
-    // If the waiter is still awake after this pause, the test proves less but can't fail wrongly.
+    // Give the waiter time to fall asleep. If it needs longer, the test passes without testing the
+    // wake-up, but it never fails wrongly.
     let pause = tokio::task::spawn_blocking(|| std::thread::sleep(Duration::from_millis(100)));
     let mut waiter = std::pin::pin!(waiter);
     tokio::select! {

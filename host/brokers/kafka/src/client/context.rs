@@ -22,14 +22,15 @@ use super::ffi;
 use crate::settings::{ClientSettings, Sasl};
 
 /// The lifetime that we report for every OAuth token. The client reads the token again before this
-/// time is over. So we needn't know when the token really expires, which may be sooner than it
-/// claims.
+/// time is over, so it soon has any replacement. We therefore needn't find out when the token
+/// really expires.
 const TOKEN_LIFETIME: Duration = Duration::from_secs(10);
-/// How long a connection's error explains later failures. This is over 30 seconds, because
-/// librdkafka repeats the same error only that often.
+/// How long we report a connection's error as the cause of later failures. librdkafka repeats the
+/// same error only every 30 seconds, so a shorter time would leave gaps without a cause.
 const MAX_CAUSE_AGE: Duration = Duration::from_secs(40);
 
-/// A change of a member's partitions. The group waits until the member has answered it.
+/// The consumer group gives partitions to this member, or takes some away. The group waits until
+/// the member has answered.
 #[derive(Clone)]
 pub(crate) enum Rebalance {
     Assign(Vec<i32>),

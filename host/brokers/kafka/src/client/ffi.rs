@@ -100,7 +100,8 @@ pub(super) fn wake_fetchers(client: &NativeClient) {
     unsafe { pumphouse_wake_fetchers(client.ptr().cast()) };
 }
 
-/// Signs in with a token. The crate's admin client never asks its context for one.
+/// Gives the client an OAuth token to sign in with. Most clients ask for one through a callback,
+/// but the admin client of the crate `rdkafka` never does.
 pub(super) fn set_token(client: &NativeClient, token: &OAuthToken) -> Result<(), Error> {
     let (value, principal) = (to_c_string(&token.token)?, to_c_string(&token.principal_name)?);
     let mut problem: [c_char; 256] = [0; 256];
@@ -190,7 +191,8 @@ pub(super) fn commits(
 /// Returns the client id of each member of a group. Blocks. `client` must meet the same conditions
 /// as for [`commits`].
 ///
-/// The request in the crate `rdkafka` doesn't know groups with the protocol `consumer`.
+/// The crate `rdkafka` has a similar request, but that one doesn't know groups that use Kafka's
+/// newer group protocol, `consumer`.
 pub(super) fn members(
     client: &NativeClient,
     group: &str,
@@ -238,9 +240,9 @@ pub(super) fn members(
 
 /// Creates the options for a request to a group's coordinator, with the longest possible timeout.
 ///
-/// librdkafka 2.16 uses freed memory and aborts the process if such a request times out, and its
-/// coordinator is found afterwards. With this timeout, the request survives even a freeze of the
-/// host. Callers apply their own, shorter timeout in `wait_for_answer`.
+/// If such a request times out and librdkafka 2.16 finds the coordinator afterwards, it uses freed
+/// memory and aborts the process. So the request must not time out inside the library, even if the
+/// host is frozen for minutes. Callers apply their own, shorter timeout in `wait_for_answer`.
 fn options_with_max_timeout(
     client: &NativeClient,
     operation: RDKafkaAdminOp,
@@ -337,8 +339,8 @@ pub(super) fn describe_topic(
 
 /// The settings of a topic, a group or a server. Blocks.
 ///
-/// To get them, the crate `rdkafka` would need a separate admin client. It also hides a refusal,
-/// and fails on a group's own settings.
+/// We don't use the crate `rdkafka` for this. It would need a separate admin client, it doesn't
+/// report that the server refused, and it fails on settings that were set for one group.
 pub(super) fn config(
     client: &NativeClient,
     kind: RDKafkaResourceType,

@@ -14,7 +14,8 @@ use super::error::{Code, Error, from_code, from_kafka, newer_commit};
 use super::{Client, DropInBackground, SharedClient, ffi, partition_list};
 use crate::metadata::{Commit, TopicId};
 
-/// Shorter than the pump's timeout for a receive, so that `status` shows the real cause.
+/// Shorter than the time that the host allows for a receive. Otherwise that timeout would come
+/// first, and `pumphouse status` would show it instead of Kafka's error.
 const TIMEOUT: Duration = Duration::from_secs(4);
 /// How many groups to ask about concurrently. The client remembers only this many coordinators.
 const MAX_CONCURRENT_GROUPS: usize = 10;
@@ -98,8 +99,8 @@ impl<'a> Inspector<'a> {
         topic: &str,
     ) -> Result<Vec<(i32, Range<i64>, Option<Commit>)>, Error> {
         let partitions = self.partitions(topic)?;
-        // Read the commits before the offsets. Otherwise a newer commit could lie beyond the end
-        // that we have read, and look like a truncation.
+        // Read the commits before the offsets. In the other order, the group could meanwhile commit
+        // beyond the end that we have read. The partition would then seem to have lost records.
         let mut commits = self.commits(group, topic, &partitions)?;
         let read = |it: &PartitionInfo| {
             Ok((it.number, self.offsets(topic, it.number)?, commits.remove(&it.number)))

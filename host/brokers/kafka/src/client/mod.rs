@@ -65,8 +65,8 @@ const PRODUCER: &[(&str, &str)] = &[
     // A key goes to the partition that Java's producers choose.
     ("partitioner", "murmur2_random"),
     ("linger.ms", "0"),
-    // The limit applies before compression. A host with 512 MiB can still unpack a dead letter of
-    // this size.
+    // The largest message that we publish, before compression. We chose it so that a host with 512
+    // MiB of memory can still read such a dead letter back.
     ("message.max.bytes", "32000000"),
 ];
 
@@ -74,9 +74,9 @@ const PRODUCER: &[(&str, &str)] = &[
 /// message, and the maximum is librdkafka's default.
 const PRODUCER_QUEUE_KIB: (usize, usize) = (32 << 10, 1 << 20);
 
-/// Makes a partition's end include open transactions, as it does when Kafka's tools reset a group
-/// to the end. With `read_committed`, such a group's offset would be past the end that we see, and
-/// look like a truncation.
+/// Makes the end that we see for a partition include open transactions. Kafka's tools include them
+/// when they reset a group to the end. With `read_committed`, that group's offset would be past the
+/// end that we see, and the partition would seem to have lost records.
 const INSPECTOR: &[(&str, &str)] = &[("isolation.level", "read_uncommitted")];
 
 const CONSUMER: &[(&str, &str)] = &[
@@ -349,8 +349,9 @@ fn default_ca_location(variable: impl Fn(&str) -> Option<String>) -> Option<Stri
     }
 }
 
-/// The client that all sinks share, or the inspector's client. Both are producers, because a
-/// producer comes with a thread that serves its callbacks.
+/// One of a connection's three long-lived clients: the two producers, and the inspector's client.
+/// The inspector publishes nothing, but its client is a producer too, because a producer comes with
+/// a thread that serves its callbacks.
 pub(crate) struct SharedClient {
     pub(crate) inner: FutureProducer<Context>,
     context: Context,

@@ -1,9 +1,11 @@
 //! Reads a topic with dead letters as if it were a queue.
 //!
-//! Kafka can't delete one record. So a *removal* lists the record in the commit of a dedicated
-//! consumer group, and later readers skip it. If the commit is full, the removal fails. The host's
-//! store then remembers that the dead letter is resolved, and a later redrive or discard job
-//! removes it.
+//! Kafka can't delete one record. So we *remove* a record by listing it in the metadata text of a
+//! commit, which belongs to a dedicated consumer group. Later readers skip the listed records.
+//!
+//! Records are removed by *jobs*, which redrive or discard dead letters for an operator. If the
+//! text has no room for another record, the removal fails. The host's store then remembers that the
+//! dead letter is dealt with, and a later job removes it.
 //!
 //! A reader commits for that group without joining it, because a lock in the store already keeps
 //! jobs from running concurrently. A reader delivers each record once, so it needs no leases.
@@ -88,8 +90,8 @@ fn renew(client: &Client, topic: &str) -> Result<(), Error> {
     if commits.is_empty() { Ok(()) } else { commit(&client.consumer(&group)?, topic, &commits) }
 }
 
-/// Commits for the dedicated group. Renews the OAuth token first, because nothing polls the
-/// consumer during a long redrive, so the consumer doesn't ask for a new token.
+/// Commits for the dedicated group, after renewing the OAuth token. A consumer asks for a new token
+/// only when it is polled, and nothing polls this one during a long redrive.
 fn commit(consumer: &Consumer, topic: &str, commits: &[(i32, Commit)]) -> Result<(), Error> {
     consumer.context().renew_token(consumer.client().native_client())?;
     client::commit(consumer, topic, commits)
@@ -265,8 +267,8 @@ impl Cursor {
         Ok(())
     }
 
-    /// Removes the acknowledged records, and commits once for all of them. A release needs no work,
-    /// because the next reader gets every record that isn't removed.
+    /// Removes the acknowledged records, and commits once for all of them. Giving a record back
+    /// needs no work, because the next reader gets every record that isn't removed.
     fn settle(&mut self, batch: &[Settlement]) -> Vec<Result<(), Error>> {
         let remove =
             |it: &Settlement| (it.action == Action::Remove).then(|| self.remove(&it.receipt));

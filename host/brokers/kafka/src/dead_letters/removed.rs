@@ -1,12 +1,13 @@
-//! Which records of a partition were redriven or discarded. There is no I/O here.
+//! The list of a partition's dead letters that were redriven or discarded. Kafka can't delete a
+//! record, so we store this list in a commit: as its offset, and as ranges in its metadata text.
 
 use std::ops::Range;
 
 use crate::metadata::{Commit, Decoder, Encoder, MAX_LENGTH};
 
 const TAG: &str = "pumphouse-removed-1:";
-/// The room that stays free in a commit. Removing the oldest dead letter must always work, but it
-/// raises the commit's offset, which may then need a longer text.
+/// The number of bytes that stay free in a commit's text. Removing the oldest dead letter must
+/// always work, but it raises the commit's offset, which may then need a longer text.
 const RESERVE: usize = 16;
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,8 +2,10 @@
 //!
 //! A record is *settled* once the host has removed it, after an ack or a rejection. A *head* is the
 //! first unsettled record of its key, or an unsettled record without a key. The later records of a
-//! head's key are its *followers*. Only heads are listed: a follower can't be settled before its
-//! head, so its key and its offset show that it is unsettled.
+//! head's key are its *followers*.
+//!
+//! A checkpoint lists only the heads. A follower can't be settled before its head, so the next host
+//! knows that any record after a head with the same key is unsettled.
 
 use std::time::Duration;
 
@@ -22,7 +24,7 @@ const TAG: &str = "pumphouse-1:";
 const MAX_DELIVERIES: u32 = (1 << 20) - 1;
 /// Delays are rounded up to this many milliseconds.
 const DELAY_UNIT: u64 = 100;
-/// A fingerprint covers this much of a record's body.
+/// A `Fingerprint` covers this much of a record's body.
 const MAX_HASHED_BYTES: usize = 1024;
 
 /// Stands for an ordering key. Keys with the same hash count as one key, so a collision only makes
@@ -32,8 +34,8 @@ pub(super) type KeyHash = u32;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Checkpoint {
     /// The id of the topic that the checkpoint describes. Kafka files a commit under the topic's
-    /// name, so a new topic with the same name may get it. `None` if another program has made the
-    /// commit.
+    /// name, so a new topic with the same name may inherit the commit. `None` if another program
+    /// has made the commit.
     pub(super) topic_id: Option<TopicId>,
     /// A hash of the cluster's id, which helps to recognize a topic that was copied to another
     /// cluster with its commits. `None` if the checkpoint must not apply to such a copy.
@@ -61,8 +63,9 @@ pub(super) struct Fingerprint {
 }
 
 impl Fingerprint {
-    /// Hashes the record's id, its key and the start of its body. The id has only the offset and
-    /// the timestamp to tell records apart, and a sender may give many records the same timestamp.
+    /// Hashes the record's id, its key and the start of its body. The id alone isn't enough. Two
+    /// records at the same offset have different ids only if their timestamps differ, and a sender
+    /// may give many records the same timestamp.
     pub(super) fn of(Record { offset, message, .. }: &Record) -> Self {
         let digest = Sha256::new()
             .chain_update(&message.id)

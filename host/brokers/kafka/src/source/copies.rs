@@ -18,8 +18,9 @@ const POLL_TIME: Duration = Duration::from_millis(100);
 /// After these errors, the client can't unpack the record's batch, so waiting is useless.
 const UNREADABLE: [Code; 2] = [Code::BadCompression, Code::MessageSizeTooLarge];
 
-/// Returns the partitions that have the `expected` record at its offset. That record is the last
-/// one that the commit knows, so a match shows that the partition is a copy. Blocks.
+/// Returns the partitions that are copies. For each partition, `expected` identifies the last
+/// record that its commit knows from the old cluster. The partition is a copy if it has the same
+/// record at the same offset. Blocks.
 pub(super) fn find(
     client: &Client,
     SourceSpec { topic, group, .. }: &SourceSpec,

@@ -1,4 +1,6 @@
-//! Finds where a partition's new owner continues, and which records were lost. All calls block.
+//! Finds where this host continues in a partition that the group has given to it, and which records
+//! were lost. It starts from the previous owner's *checkpoint*: the list of unfinished records in
+//! the group's last commit. All calls block.
 
 use std::collections::BTreeMap;
 
@@ -13,8 +15,8 @@ use crate::client::{self, Client, Consumer};
 use crate::metadata::{TopicId, are_different_topics};
 use crate::settings::{SourceSpec, Start};
 
-/// The window (see `window.rs`) with which the new owner starts, and any loss of records that
-/// loading has found.
+/// A partition that is ready to be read. Its `window` will keep the unfinished records. `loss` is
+/// set if loading has found that records are gone.
 pub(super) struct LoadedPartition {
     pub(super) number: i32,
     pub(super) window: Window,
@@ -58,9 +60,10 @@ pub(super) fn partitions(
 
     let is_of_other_topic =
         |saved: &Checkpoint| saved.topic_id.is_some_and(|id| are_different_topics(id, topic_id));
-    // A topic with another id may be a copy of the checkpoint's topic, but only in another cluster.
-    // In the same cluster, the topic was created again. A matching last record proves nothing
-    // there, because a running host may have read it from the new topic.
+    // If the topic's id differs from the checkpoint's, the topic was either copied or created
+    // again. The checkpoint still applies to a copy, which we recognize by the checkpoint's last
+    // record. But we trust that test only in another cluster. In the same cluster, a running host
+    // may have read that record from the new topic, and committed it with the old id.
     let may_be_copy = |saved: &Checkpoint| {
         is_of_other_topic(saved) && saved.cluster.zip(cluster).is_some_and(|(old, new)| old != new)
     };
@@ -124,8 +127,9 @@ pub(super) fn start_at_end(
     Ok(())
 }
 
-/// The warning about partitions whose existing records run despite `start = "latest"`. That setting
-/// doesn't apply, because the group has commits for other partitions.
+/// The warning about partitions whose existing records reach the handler despite
+/// `start = "latest"`. That setting doesn't apply, because the group has commits for other
+/// partitions.
 pub(crate) fn old_records_problem(spec: &SourceSpec, partitions: &[i32], records: u64) -> String {
     let SourceSpec { topic, group, .. } = spec;
     let numbers = Vec::from_iter(partitions.iter().map(i32::to_string)).join(",");

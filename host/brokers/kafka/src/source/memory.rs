@@ -1,7 +1,8 @@
 //! Decides how far a subscription reads ahead, and divides its memory among its windows.
 //!
-//! A *window* keeps the unfinished records of one partition. A new window first *restores* the
-//! previous owner's, by reading those records again. See `window.rs`.
+//! A *window* keeps the unfinished records of one partition. When a partition moves to this host,
+//! its window first *restores* the records that the previous owner left unfinished, by reading them
+//! again. See `window.rs`.
 
 use std::time::Duration;
 
@@ -13,8 +14,8 @@ use super::window::MAX_BYTES;
 /// A subscription's windows get at least this many bytes, even if other subscriptions have used up
 /// the host's memory for messages.
 const MIN_BYTES: usize = 256 << 10;
-/// If a window's equal share is small, the window may instead use the subscription's free memory,
-/// divided by this number.
+/// With many partitions, an equal share of the memory is tiny. So a window may instead grow to a
+/// sixteenth of the subscription's free memory, if that is more.
 const FREE_MEMORY_DIVISOR: usize = 16;
 /// A window reads this many records ahead, even if few are received.
 const MIN_BACKLOG: usize = 250;

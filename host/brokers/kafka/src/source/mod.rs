@@ -2,7 +2,8 @@
 //!
 //! The source keeps each partition's unfinished records in a *window*, and leases them as a queue
 //! would. Each commit stores a *checkpoint* of the window, from which another host can continue. A
-//! receive, an ack or a release returns only when Kafka has stored the new checkpoint.
+//! receive, an ack or a release (which gives a record back for a retry) returns only when Kafka has
+//! stored the new checkpoint.
 //!
 //! Read `checkpoint.rs` and `window.rs` first, which do no I/O. `member/` and `load.rs` talk to
 //! Kafka, and `state.rs` connects them with this file.
@@ -38,9 +39,9 @@ use crate::client::Client;
 use crate::client::error::Error;
 use crate::settings::{SYSTEM, SourceSpec, Start};
 
-/// How long a receive or a settlement waits for Kafka. This is shorter than the pump's timeouts. If
-/// the pump cancelled a receive, nothing would undo the delivery counts that the receive has
-/// raised.
+/// How long a receive or a settlement waits for Kafka. This is shorter than the timeouts of our
+/// caller, the pump. A receive raises its records' delivery counts, and lowers them again if it
+/// fails. If the pump cancelled it first, the counts would stay too high.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(4_500);
 
 pub(crate) const CAPABILITIES: Capabilities = Capabilities {
@@ -77,9 +78,9 @@ pub(crate) struct GroupSource {
     client: Arc<Client>,
     spec: SourceSpec,
     memberships: Arc<Memberships>,
-    /// Starts with the first receive, because a member that doesn't receive would keep its
-    /// partitions from other hosts. After a reload, the new source has the old source's membership
-    /// from the start.
+    /// Our membership in the consumer group. It is `None` until the first receive, because a member
+    /// that doesn't receive would keep its partitions from other hosts. After a reload, the new
+    /// source takes over the old source's membership immediately.
     membership: Mutex<Option<Arc<Membership>>>,
     is_paused: watch::Sender<bool>,
 }
@@ -148,8 +149,8 @@ impl GroupSource {
                 (state.is_member, state.next_available())
             };
             // Don't return an empty result before the member has joined. The host reports that it
-            // is ready after its first receive. But with `start = "latest"`, records that are
-            // published before the join are skipped.
+            // is ready after its first receive, and a sender may then publish. With
+            // `start = "latest"`, we would skip that sender's records if we joined only afterwards.
             let end = if is_member { wait_end } else { deadline };
             if Instant::now() >= end {
                 if !is_member {
@@ -321,8 +322,8 @@ impl Source for GroupSource {
     /// Returns when this host can no longer be sure that it owns the delivery's partition.
     ///
     /// This reads the clock itself, instead of relying on the member's thread. After a freeze of
-    /// the host, that thread may not have noticed yet that its partitions are gone, and a call
-    /// would overtake the calls of the new owner.
+    /// the host, that thread may not have noticed yet that its partitions are gone, and our call
+    /// could still run while the new owner handles later records of the same key.
     fn wait_until_lost<'a>(&'a self, receipt: &'a Receipt) -> BoxFuture<'a, ()> {
         let ownership = move |state: &mut State| {
             let time_left = state.owned_until.since(self.client.clock.mono());

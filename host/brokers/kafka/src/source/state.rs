@@ -1,9 +1,9 @@
 //! The state that a source shares with its member, the thread that takes part in the consumer
 //! group.
 //!
-//! Each partition has a *window* with its unfinished records. A receive, an ack or a release
-//! changes a window, wakes the thread, and waits for its [`PendingCommit`]. The thread sends one
-//! commit at a time, with all changes so far.
+//! Each partition has a *window* with its unfinished records. A receive, an ack or a release (which
+//! gives a record back for a retry) changes a window, wakes the thread, and waits for its
+//! [`PendingCommit`]. The thread sends one commit at a time, with all changes so far.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -192,7 +192,8 @@ impl ReceiptData {
     }
 }
 
-/// Records of one partition that may be delivered when their counts are committed.
+/// Records of one partition that a receive has taken. They may be delivered once `commit` has
+/// stored their raised delivery counts.
 pub(super) struct LeasedBatch {
     pub(super) records: Vec<(ReceiptData, Count, Record)>,
     pub(super) commit: PendingCommit,
@@ -250,8 +251,8 @@ impl State {
     }
 
     /// Whether the member should leave its group: the host has stopped receiving and has no call,
-    /// although nobody has paused it. This host's store or a destination may be unavailable, while
-    /// other hosts could handle the records.
+    /// although nobody has paused it. That happens if this host can't reach its store or a
+    /// destination. Leaving lets other hosts handle the records.
     pub(super) fn is_unused(&self, now: Mono) -> bool {
         self.leave_at.is_some_and(|until| until < now)
             && !self.partitions.values().any(|it| it.window.has_leases(now) || it.needs_commit())

@@ -5,9 +5,10 @@
 //! of its key is unsettled, it then becomes a *head* and is delivered. Otherwise it waits as a
 //! *follower* of its key's head.
 //!
-//! A new window first *restores* the previous owner's window from the *checkpoint* in the last
-//! commit. It reads the heads and their followers again, and skips the settled records. It also
-//! reads the last record that the checkpoint knows, to notice a truncation.
+//! Each commit stores a *checkpoint*, which lists the heads. When the partition moves to another
+//! host, the new window first *restores* the old one from that checkpoint. It reads the heads and
+//! their followers again, and skips the settled records. It also reads the checkpoint's last record
+//! again. If that record has changed, the partition was truncated and written again.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -77,7 +78,8 @@ struct Head {
     record: Record,
     key: Option<KeyHash>,
     deliveries: u32,
-    /// How many of the deliveries don't count, and the number of the last one that doesn't.
+    /// How many deliveries `undo_count` has taken out of the delivery count, and the number of the
+    /// last such delivery.
     uncounted: u32,
     last_uncounted: u32,
     /// When its lease or its delay ends.
@@ -315,8 +317,8 @@ impl Window {
     }
 
     /// Whether the record was delivered again after the delivery `id`. Only then is it too late to
-    /// settle `id`. A settlement that has already changed the window may be repeated, because its
-    /// commit can fail.
+    /// settle `id`. In particular, `id` may be settled twice: the first attempt may have changed
+    /// the window, and then failed to commit.
     pub(super) fn is_superseded(&self, id: DeliveryId) -> bool {
         self.heads.get(&id.offset).is_some_and(|head| head.deliveries != id.number)
     }
@@ -386,9 +388,9 @@ impl Window {
         self.restoring.is_none() && (self.records >= MAX_RECORDS || has_too_many_bytes)
     }
 
-    /// Whether a window that was full `waited` ago should read again. It doesn't read as soon as it
-    /// has a little room, because it would soon pause again, and each pause drops what the client
-    /// has fetched ahead.
+    /// Whether a paused window should read again. `waited` is the time since the pause. It doesn't
+    /// read as soon as it has a little room, because it would soon pause again, and each pause
+    /// drops what the client has fetched ahead.
     pub(super) fn needs_records(&self, max_bytes: usize, waited: Duration) -> bool {
         let is_half_empty = self.records <= MAX_RECORDS / 2 && self.bytes <= max_bytes / 2;
         let has_room_for_other_keys = self.backlog.is_empty() && !self.is_full(max_bytes);

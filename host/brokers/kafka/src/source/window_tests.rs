@@ -1,3 +1,7 @@
+//! A window keeps a partition's unfinished records. A *head* is the first unfinished record of its
+//! key, and the key's later records are its *followers*. A new owner *restores* the window from the
+//! *checkpoint* in the last commit.
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

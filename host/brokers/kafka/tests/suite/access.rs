@@ -28,7 +28,8 @@ pub(crate) async fn sign_in(setup: Setup, keys: &str, secret: &str) -> (Setup, N
 
 pub(crate) const ALICE: &str = "mechanism = 'PLAIN', username = 'alice', password = FILE";
 
-/// Publishes, receives, counts and reads dead letters, so that each kind of client signs in.
+/// Publishes, receives, asks for the depth and reads a dead letter, so that each kind of client
+/// signs in.
 async fn assert_works(host: &Host) {
     let (source, sink) = (host.source().await, host.sink().await);
     sink.publish(outgoing("a")).await.unwrap();

@@ -38,6 +38,7 @@ async fn d_1_any_dead_letter_can_be_removed() {
     let letters = read_all(&*reader).await;
     assert_eq!(Vec::from_iter(letters.iter().map(|it| it.message.id.clone())), ids);
     ack(&*reader, &letters[1]).await;
+    // Kafka's lag is still 3, because the group's offset can't pass "a", which isn't removed.
     assert_eq!((depth(&*sink).await, lag().await), (2, 3));
 
     let reader = setup.connect().await.dead_letter_reader().await;
@@ -52,6 +53,7 @@ async fn d_7_a_removal_that_does_not_fit_is_refused_until_older_ones_are_removed
     let setup = Setup::new(server().await);
     let host = setup.connect().await;
     let sink = host.dead_letter_sink().await.unwrap();
+    // Removing every second record leaves 1,600 separate ranges, more than a commit can list.
     server().await.send(sink.name(), &vec![KafkaRecord::new("", "x"); 3_200]).await.unwrap();
 
     let remove_every = async |step: usize| {

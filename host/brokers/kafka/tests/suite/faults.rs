@@ -222,6 +222,7 @@ async fn s_6_order_and_counts_survive_a_new_leader(cluster: &mut Kafka) {
 
 async fn a_partition_without_a_leader_stops_no_other(cluster: &mut Kafka) {
     let setup = Setup::new(cluster);
+    // With one replica, a partition has no leader while its server is down.
     let create = json!({ "do": "create", "topic": setup.topic, "partitions": 3, "replicas": 1, "settings": {} });
     cluster.run(create).await.unwrap();
     let records = Vec::from_iter((0..30).map(|key| KafkaRecord::new(&key.to_string(), "x")));

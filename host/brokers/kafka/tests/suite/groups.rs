@@ -51,8 +51,9 @@ async fn c_1_only_the_unsettled_records_of_a_silent_host_return() {
         ack(&*second, &follower).await;
         setup.wait_for_lag(0).await;
 
-        // The first host returns, and must not deliver the records that it still remembers. That
-        // holds even if the group is empty, and so would accept its commits.
+        // The first host returns, and must not deliver the records that it still remembers. Close
+        // the second host to make that harder: an empty group accepts commits even from a client
+        // that is no longer a member.
         second.close().await;
         proxy.network().restore().await;
         setup.send(&[("slow", "new")]).await;

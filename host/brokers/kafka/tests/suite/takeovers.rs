@@ -1,4 +1,5 @@
-//! Hosts that continue the work of others: after a restart, in a copy, or in a backlog.
+//! Hosts that continue from an existing commit, for example after a restart or in a topic that was
+//! copied to another cluster. Also the memory that a large backlog takes.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -171,8 +172,8 @@ async fn a_copied_commit_applies_only_if_the_last_record_matches() {
 
     test(true, ["a", "b", "c", "d"], &[("b", Count(1)), ("d", Count(0))], 0).await;
     test(true, ["a", "b", "other", "d"], &[("a", Count(0))], 1).await;
-    // In the same cluster, a matching last record proves nothing, because a running host may have
-    // read it from the new topic.
+    // In the same cluster, the host ignores the commit although the last record matches. A running
+    // host could have read that record from the new topic, and committed it for the old one.
     test(false, ["a", "b", "c", "d"], &[("a", Count(0))], 1).await;
 }
 

@@ -6,7 +6,7 @@
 
 use std::iter::from_fn;
 
-/// Starts a value that has a descriptor.
+/// The first byte of a value that has a *descriptor*: a number in front that says what it means.
 pub(super) const DESCRIBED: u8 = 0x00;
 const NULL: u8 = 0x40;
 

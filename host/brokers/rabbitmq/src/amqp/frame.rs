@@ -34,8 +34,8 @@ pub(super) const INCOMING_FRAME_BYTES: u32 = 16 << 10;
 /// `INCOMING_FRAME_BYTES` each, that is 8 MiB. We renew the window when half of it is used, so a
 /// stream of small messages doesn't have to wait for the renewal.
 pub(super) const INCOMING_WINDOW: u32 = 512;
-/// How many transfer frames we announce that we may send. The number is huge, because RabbitMQ's
-/// incoming window is the real limit.
+/// How many transfer frames we announce that we may send. We don't want to limit ourselves, so the
+/// number is huge. RabbitMQ limits us with its own window.
 pub(super) const OUTGOING_WINDOW: u32 = 1 << 30;
 
 const HEADER_BYTES: usize = 8;

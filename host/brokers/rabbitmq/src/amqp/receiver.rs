@@ -2,8 +2,8 @@
 //!
 //! A *receive* is one request of the host for messages. RabbitMQ sends one message for each unit of
 //! *credit*, which we grant in a *flow* frame. We grant only as much as the waiting receives ask
-//! for, so the host gets only messages that it can start (C-18). Received messages wait in the
-//! *inbox* until a receive takes them.
+//! for, so the host gets only messages that it has room to handle now (C-18). Received messages
+//! wait in the *inbox* until a receive takes them.
 //!
 //! If a receive leaves credit unused, we keep that credit for the next receive, because a quorum
 //! queue writes each change of credit to its disks. A *drain* takes unused credit back: RabbitMQ
@@ -37,8 +37,8 @@ pub(crate) struct Transfer {
     /// Identifies the delivery within its session.
     pub(crate) id: u32,
     pub(crate) payload: Bytes,
-    /// Whether the message comes from our own memory, and not from the queue. See
-    /// [`Session::redeliver`](super::Session::redeliver).
+    /// Whether we put the message into the inbox ourselves, to deliver it again without RabbitMQ.
+    /// See [`Session::redeliver`](super::Session::redeliver).
     pub(crate) is_local: bool,
 }
 

@@ -50,8 +50,8 @@ impl Sender {
 
     /// Sends as much as the link's credit and the session's window allow.
     pub(super) fn send(&mut self, output: &mut Output) {
-        // Drop the messages whose callers have given up. Otherwise, they would pile up during an
-        // alarm, when we can send nothing.
+        // Drop the messages whose callers have given up. Otherwise, they would pile up while
+        // RabbitMQ is short of memory or disk space, and accepts nothing.
         self.unsent.retain(|unsent| !unsent.is_abandoned());
 
         loop {

@@ -1,5 +1,9 @@
-//! An AMQP session on its own connection to RabbitMQ, and the task that runs it. The module `amqp`
-//! explains links, and `receiver.rs` explains credit, drains, the window and the inbox.
+//! An AMQP session on its own connection to RabbitMQ, and the task that runs it.
+//!
+//! A session has *links*, each of which carries messages in one direction. RabbitMQ sends one
+//! message for each unit of *credit* that we grant in a *flow* frame, and a *drain* takes unused
+//! credit back. The *window* limits the number of frames. Received messages wait in the *inbox*
+//! until a receive takes them. `receiver.rs` has the details.
 //!
 //! Callers change the shared [`State`], which appends frames to its output buffer. The session's
 //! background task writes those frames to the socket. It also reads RabbitMQ's frames, applies them
@@ -353,8 +357,9 @@ impl Shared {
         let ended = State { error: Some(error), ..State::default() };
         let State { mut output, waiting_since, .. } = mem::replace(&mut *self.state.lock(), ended);
         // If the node has left us waiting for an answer, it may be cut off from its cluster. Such a
-        // node may still accept logins, so make new connections try another node first. The
-        // threshold is below `max_silence`, because callers time out and drop the session sooner.
+        // node may still accept logins, so make new connections try another node first. Count even
+        // a quarter of `max_silence` as too long, because a caller usually times out and drops the
+        // session before `max_silence` is over.
         if waiting_since.is_some_and(|since| since.elapsed() > max_silence / 4) {
             node.avoid();
         }
@@ -427,8 +432,8 @@ async fn write_all(writer: &mut (impl AsyncWrite + Unpin), bytes: &mut Bytes) ->
 impl State {
     /// Whether RabbitMQ owes us an answer.
     fn is_waiting(&self) -> bool {
-        // During an alarm, the node is healthy but takes no messages, so a missing confirmation
-        // doesn't count then.
+        // During a memory or disk alarm, the node is healthy but takes no messages, so a missing
+        // confirmation doesn't count then.
         let awaits_confirmation = !self.sender.unconfirmed.is_empty() && self.output.may_transfer();
         let awaits_response = self.is_pair && self.receiver.credit > 0;
         // RabbitMQ answers a flow frame only after the messages that it has assigned to us. While
@@ -504,8 +509,9 @@ impl State {
         } else if is_settled.is_true() {
             self.receiver.dispositions_done += 1;
         } else {
-            // Since version 4.3, RabbitMQ sends this frame when it takes back a message after the
-            // consumer timeout. The host must stop working on that message, so end the session.
+            // Since version 4.3, RabbitMQ sends this frame when it takes back a message that we
+            // have held for longer than its consumer timeout. The host must stop working on that
+            // message, so end the session.
             let text = "the server took back a message after its consumer timeout; raise that timeout above the handler's deadline plus the longest delay";
             return Err(Error::unavailable(text));
         }

@@ -76,8 +76,8 @@ impl Channel {
         channel.call(SELECT_CONFIRMS, &[0]).await?;
 
         // Reading a message counts as a delivery, and is wasted if we then can't publish its copy.
-        // So test publishing first, to find a missing permission or an alarm. The test message has
-        // an empty routing key, and reaches no queue.
+        // So test publishing first, to find a missing permission, or a server that is short of
+        // memory or disk space. The test message has an empty routing key, and reaches no queue.
         channel.publish("", &[0, 0], b"").await?;
         Ok(channel)
     }

@@ -62,8 +62,9 @@ pub(crate) async fn run_if_due(
 
 impl Repair {
     pub(crate) fn on_session_end(&mut self, error: Error, has_delivered: bool) {
-        // If the session has delivered a message, the queue has got past whatever caused the
-        // unexplained crash. A new crash then has another cause.
+        // `is_unexplained` makes the next pass replace more messages on suspicion. Clear it if this
+        // session has delivered a message, because the queue has then got past whatever caused the
+        // earlier crash.
         self.is_unexplained &= !has_delivered;
         self.crash = if error.status == Some(INTERNAL_ERROR) { Some(error) } else { None };
         self.failed_passes.clear();
@@ -89,8 +90,9 @@ impl Repair {
             .inspect_err(|error| self.failed_passes.push(error.clone()))
             .map_err(|error| failed(&error))?;
 
-        // The pass has republished the messages that were near the delivery limit. So the next
-        // session may start: even if it crashes too, RabbitMQ drops no message.
+        // The pass has replaced the messages near the delivery limit with copies, whose counts
+        // start from zero. So the next session may start: even if it crashes too, RabbitMQ drops no
+        // message.
         self.crash = None;
         self.is_unexplained = messages == 0;
         if self.is_unexplained {
@@ -107,16 +109,17 @@ impl Repair {
     }
 }
 
-/// Runs one pass, and returns the number of faulty messages that it has replaced. For
-/// `distrusts_bodies`, see `properties::rewrite`.
+/// Runs one pass, and returns the number of faulty messages that it has replaced. With
+/// `distrusts_bodies`, a message also counts as faulty just because its body claims to be in AMQP
+/// 1.0's encoding.
 async fn replace_messages(
     mut channel: Channel,
     queue: &str,
     limit: Limit,
     distrusts_bodies: bool,
 ) -> Result<usize, Error> {
-    // Treat a limit that moves messages like one that drops them. Good messages near the limit are
-    // then republished, so the crashes don't push them into the dead-letter queue.
+    // Treat a limit that moves messages like one that drops them. Valid messages near the limit are
+    // then replaced too, so the crashes don't push them into the dead-letter queue.
     let limit = if let Limit::Moves(max) = limit { Limit::Drops(max) } else { limit };
 
     let mut faulty = 0;

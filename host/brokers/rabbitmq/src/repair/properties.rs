@@ -38,7 +38,8 @@ pub(crate) struct Rewritten {
 ///
 /// If a message's `type` is `amqp-1.0`, RabbitMQ decodes its whole body as AMQP 1.0. We check only
 /// the body's top-level sections, so we can miss a fault. With `distrusts_bodies`, every such body
-/// counts as faulty. The caller sets that flag after a pass that found no fault.
+/// counts as faulty. The caller sets that flag if RabbitMQ has failed to convert a message, but a
+/// first search of the queue found no fault.
 pub(crate) fn rewrite(message: &Message, distrusts_bodies: bool) -> Option<Rewritten> {
     let (flags, mut input) = message.properties.split_first_chunk()?;
     let flags = u16::from_be_bytes(*flags);

@@ -1,4 +1,8 @@
-//! A delivery that the host hasn't settled yet, and how to return it to its queue.
+//! A delivery that the host hasn't settled yet, and how to return it to RabbitMQ's queue.
+//!
+//! Usually we *requeue* it, which hands the delivery back. We can also *republish* it: publish a
+//! copy and remove the original, so that RabbitMQ counts its deliveries from zero again. Until its
+//! retry is due, a message waits in a *delay queue* in the host's memory.
 
 use std::time::Duration;
 
@@ -38,9 +42,9 @@ impl Held {
         limit.is_reached(self.deliveries) && !can_republish
     }
 
-    /// Adds the message to a delay queue. Drops its `fallback` unless the queue stays less than
-    /// half full. A full delay queue stops receiving, and payloads that we keep only as a
-    /// precaution must not cause that.
+    /// Adds the message to a delay queue. It keeps its `fallback` only if the delay queue is still
+    /// less than half full with it. The host stops receiving when the delay queue is full, and
+    /// payloads that we keep only as a precaution must not cause that.
     pub(super) fn wait_in(mut self, queue: &DelayQueue<Self>, delay: Duration) {
         if !queue.has_spare_room_for(self.bytes()) {
             self.fallback = None;
@@ -67,8 +71,9 @@ pub(super) enum ReleaseMethod {
     Requeue {
         new_id: Option<String>,
         /// Whether the message arrived with a due time in an annotation. Its sender may have forged
-        /// that time, and we would trust it after a failed delivery. So the requeue must overwrite
-        /// the annotation.
+        /// that time. A host writes the annotation when it reports a failed delivery, so hosts
+        /// trust it on any message that has had one. This requeue would make a forged time look
+        /// real, so it must overwrite the annotation.
         has_due: bool,
     },
     Republish {

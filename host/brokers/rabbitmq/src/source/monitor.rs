@@ -127,9 +127,9 @@ impl Monitor {
     /// So an outage of the management plugin doesn't keep a consumer from reconnecting.
     pub(super) async fn refresh(&self, client: &Client, spec: &SourceSpec) -> Result<(), Error> {
         let old = self.constraints();
-        // An alarm blocks the request for the settings, and may last until we have emptied the
-        // queue. So don't wait for the alarm to end. Keep the known constraints, or else check over
-        // HTTP that a subscription can safely start.
+        // A memory or disk alarm blocks the request for the settings. Don't wait for its end,
+        // because it may last until we have emptied the queue. If we already know the constraints,
+        // keep them. Otherwise, check over HTTP that a subscription can safely start.
         let may_skip = old.knows_settings || spec.purpose != Purpose::DeadLetters;
         if may_skip && management::has_alarm(client).await? {
             if !old.knows_settings {

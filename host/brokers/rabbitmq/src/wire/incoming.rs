@@ -81,9 +81,10 @@ pub(crate) fn decode(payload: &Bytes, purpose: Purpose) -> Decoded {
     Decoded { message, error, counters, due: due(&sections, counters), has_due }
 }
 
-/// Reads the due time from our annotation. A host writes that annotation only when it reports a
-/// failed delivery, or when it republishes straight to the queue. If a message came through an
-/// exchange and has never failed, its sender has forged the annotation, so we ignore it.
+/// Reads the due time from our annotation. A host writes that annotation in only two cases: when it
+/// reports a failed delivery, and when it publishes a copy straight to the queue. A message that
+/// came through an exchange and has never failed fits neither case. Its sender has forged the
+/// annotation, so we ignore it.
 fn due(sections: &Sections<'_>, counters: Counters) -> Option<Timestamp> {
     let millis = sections.annotations.get(DUE_ANNOTATION).text()?.parse().ok()?;
     let [exchange, ..] = sections.origin();
@@ -108,8 +109,8 @@ fn counters(sections: &Sections<'_>) -> Counters {
 }
 
 /// Converts the application properties and the annotations to headers. Leaves out our own
-/// annotations, and RabbitMQ's about this delivery. Renames a header `amqp-user-id`, so that a
-/// sender can't pass it off as the user that RabbitMQ has verified.
+/// annotations, and those in which RabbitMQ describes this delivery. Renames a header
+/// `amqp-user-id`, so that a sender can't pass it off as the user that RabbitMQ has verified.
 fn read_headers(sections: &Sections<'_>) -> impl Iterator<Item = (String, HeaderValue)> {
     let is_hidden = |name: &str| {
         name.starts_with(OWN_PREFIX)

@@ -59,9 +59,9 @@ fn is_copyable_annotation(name: &str) -> bool {
         && !RESERVED_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
-/// The decoded header that [`describe`] has written. A sender on another broker can forge that
-/// header. So we use it only to restore the type of a value that the message has anyway, and never
-/// to add or change a value.
+/// The decoded header that [`describe`] has written. A message that came from another broker can
+/// have a forged one. So we use it only to restore the type of a value that the message has anyway,
+/// and never to add or change a value.
 #[derive(Default)]
 pub(super) struct Original {
     headers: HashMap<String, Typed>,

@@ -11,7 +11,7 @@ use crate::amqp::{Data, Value};
 pub(super) const MAX_JSON_BYTES: usize = 64 << 10;
 pub(super) const MAX_JSON_DEPTH: usize = 16;
 /// If a sender uses AMQP 0-9-1, RabbitMQ delivers a header that is longer than this as bytes, even
-/// if it is text. So we check such a header for UTF-8 ourselves.
+/// if it is text. So we turn such a header back into text if it is valid UTF-8.
 const MAX_CHECKED_TEXT: usize = 4_096;
 
 /// Converts an id to text. A binary id becomes hex, because a lossy conversion to UTF-8 could turn

@@ -39,8 +39,8 @@ fn with_keys(keys: &str) -> String {
 #[test]
 fn a_limit_that_may_drop_messages_is_a_warning() {
     let finding = at_key("max_deliveries", Code::Rule(Rule::F2));
-    // By default, RabbitMQ drops a message after 21 deliveries. The host reserves four of them, and
-    // one more for each additional handler.
+    // By default, RabbitMQ drops a message after 21 deliveries. The host reserves four of them for
+    // its own crashes and for the rejection, and one more for each additional handler.
     assert_eq!(warnings(&with_keys("max_deliveries = 17")), []);
     assert_eq!(warnings(&with_keys("max_deliveries = 18")), finding);
     let created = config("provision = 'create'", "", "handler = 'acme/work'\nmax_deliveries = 18");

@@ -183,6 +183,7 @@ async fn a_queue_that_does_not_answer_sends_the_host_to_the_next_node_and_delays
 #[tokio::test]
 async fn an_alarm_stops_publishing_but_not_receiving() {
     let server = server_alone().await;
+    // The short heartbeat interval applies to the connections that open before it is reset below.
     server.eval("application:set_env(rabbit, heartbeat, 2)").await.unwrap();
     let host = Setup::new(&server, "").connect().await;
     let (source, sink) = (host.source().await, host.sink().await);

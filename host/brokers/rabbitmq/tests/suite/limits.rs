@@ -135,8 +135,8 @@ async fn c_14_a_message_outlives_the_limit_with_its_id_and_its_count() {
     wait_for_depth(&server, &setup.queue, 1).await;
 }
 
-/// The crash guard rejects a message that keeps killing its host. To recognize such a message, it
-/// needs a count that rises and an id that stays the same, even if the sender has set no id.
+/// Pumphouse rejects a message that keeps killing its host. To recognize such a message, the next
+/// host needs a count that rises and an id that stays the same, even if the sender has set no id.
 #[tokio::test]
 async fn c_17_lost_connections_count_and_drop_nothing() {
     let server = server().await;

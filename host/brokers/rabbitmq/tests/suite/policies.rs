@@ -86,7 +86,7 @@ async fn a_created_queue_keeps_and_reports_what_an_unseen_policy_drops() {
     wait_for_depth(&server, &dropped, 1).await;
     assert_says(&host.source_warnings().await, &format!("wait in queue {dropped}"));
 
-    // A subscription for that queue solves the problem.
+    // The warning ends once a subscription has emptied that queue.
     let reader = Setup { queue: dropped, ..setup }.connect().await.source().await;
     let delivery = next(&*reader).await;
     assert_eq!(body(&delivery), "a");
@@ -203,9 +203,9 @@ async fn a_limit_that_is_set_just_before_a_retry_drops_no_message() {
     assert_says(&poll(&*source, 1).await.unwrap_err(), "drops a message after 6");
 }
 
-/// To republish a deferred message, the host needs its payload, but it keeps only 32 MiB of
-/// payloads. That is enough for 16 of these 18 messages. The other two must stay in the host until
-/// the limit is raised again.
+/// RabbitMQ would drop a deferred message that is over a new limit. The host saves it by publishing
+/// a copy, for which it needs the payload. But it keeps only 32 MiB of payloads, enough for 16 of
+/// these 18 messages. The other two must stay in the host until the limit is raised again.
 #[tokio::test]
 async fn a_message_over_a_new_limit_stays_in_the_host_if_it_cannot_be_republished() {
     const MESSAGES: u64 = 18;

@@ -136,7 +136,8 @@ async fn a_delay_lasts_at_most_half_of_the_consumer_timeout() {
 async fn restarts_neither_end_a_delay_nor_count() {
     const DELAY: Duration = Duration::from_secs(8);
     let server = server().await;
-    // Two restarts bring a message near this limit, and six would exceed it.
+    // RabbitMQ counts each restart as a delivery. Two restarts bring a message near this limit, and
+    // six would exceed it.
     let limited = Setup::existing(&server, json!({ "x-delivery-limit": 5 }), "max_deliveries = 2");
     let setups = [Setup::new(&server, ""), Setup::new(&server, CLASSIC), limited.await];
 
@@ -311,6 +312,7 @@ async fn forged_delays_stop_no_other_message() {
         let batch = source.receive(request(256, LONG_WAIT, LEASE));
         received.extend(within_a_minute(batch).await.unwrap());
     }
+    // The host holds back `MAX_MESSAGES` of the forged messages, and delivers the other 300.
     assert_eq!(received.len(), 301);
     server.pika(&format!("channel.queue_delete('{}')", setup.queue)).await.unwrap();
 }

@@ -1,10 +1,13 @@
 -- The start of every script. KEYS[1] is the stream, and ARGV[1] the consumer group or ''.
 local stream, group = KEYS[1], ARGV[1]
 
--- A pending entry's consumer says after which idle time the entry can be delivered again. All hosts
--- share these consumers, so a host that ends leaves nothing to clean up.
+-- An entry is pending from its delivery until its ack, and belongs to a consumer during that time.
+-- We use the consumer's name to say how long the entry must be idle before it is due, that is,
+-- before it can be delivered again. All hosts share these consumers, so a host that ends leaves
+-- nothing to clean up.
 --
--- Deferred entries belong to this consumer, and are due after this many milliseconds. The number must
+-- Deferred entries belong to this consumer, and are due after this many idle milliseconds.
+-- `settle.lua` shortens that wait to the entry's delay, by setting its idle time. The number must
 -- equal `MAX_DELAY` in `source.rs`.
 local DEFERRED_CONSUMER, DEFERRED_IDLE_TIME = 'pumphouse', 7 * 24 * 60 * 60 * 1000
 

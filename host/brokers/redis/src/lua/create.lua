@@ -1,5 +1,5 @@
--- Creates the stream and the group if they are missing. Returns false if both exist, and otherwise
--- the number of entries that a new group skips.
+-- Creates the stream and the group if they are missing. Returns false if both existed. Otherwise,
+-- returns the number of existing entries that the new group skips, which may be 0.
 local starts_at_end = ARGV[2] == '1'
 
 local is_new = not has_stream()

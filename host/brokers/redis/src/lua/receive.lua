@@ -112,9 +112,13 @@ end
 -- Leases new entries, and counts those that were deleted before the group read them. Returns the
 -- group's last delivered id.
 --
--- The group's `entries-read` stores how many entries the hosts have read or reported as deleted, so
--- that only one host reports a loss. We write it ourselves, because Redis forgets it after an XDEL,
--- and changes it after a trim. It is unknown in a group that somebody else has just created or moved.
+-- To find such entries, we compare two numbers. `counted` is how many entries the hosts have read
+-- or have already reported as deleted. `passed` is how many no longer wait for the group. If
+-- `passed` is higher, the difference was lost.
+--
+-- We keep `counted` in the group's `entries-read`, which all hosts share, so only one host reports
+-- a loss. We write it ourselves, because Redis forgets it after an XDEL, and changes it after a
+-- trim. It is unknown in a group that somebody else has just created or moved.
 local function read_and_count(stream_info)
   local stored = find_group()['entries-read']
   local new_ids, has_read_all = read_new()
@@ -135,8 +139,8 @@ local function read_and_count(stream_info)
   return info['last-delivered-id']
 end
 
--- Test the permission for XCLAIM first, with an id that no entry has. Without it, we would lease
--- entries that we can't defer.
+-- Test the permission for XCLAIM first, with an id that no entry has. Without that permission, we
+-- would lease entries that we can't defer.
 redis.call('XCLAIM', stream, group, our_consumer, 0, '0-0', 'JUSTID')
 
 local pending, last_id, stream_info = false, false, false

@@ -1,6 +1,6 @@
--- Settles deliveries. From ARGV[3] on, each has four arguments: its entry's id, its delivery count,
--- 'ack', 'release' or 'extend', and the delay or the new lease in milliseconds. Returns one of these
--- words for each:
+-- Acknowledges deliveries, releases them for a retry, or extends their leases. From ARGV[3] on,
+-- each has four arguments: its entry's id, its delivery count, 'ack', 'release' or 'extend', and
+-- the delay or the new lease in milliseconds. Returns one of these words for each:
 --   'settled'  it has worked
 --   'stale'    the entry was acknowledged or delivered again in the meantime
 --   'lost'     somebody has deleted the entry, so it can't be delivered again
@@ -13,7 +13,8 @@ local function settle(id, delivery_count, action, millis)
     -- an earlier script has already reported as a loss.
     return redis.call('XRANGE', stream, id, id)[1] and 'stale' or 'settled'
   end
-  -- XACK and XCLAIM check neither the owner nor the count.
+  -- Check that the entry hasn't been delivered again since this delivery. XACK and XCLAIM would
+  -- change it even then.
   local is_ours = row[2] == DEFERRED_CONSUMER or lease_of(row[2])
   if not is_ours or row[4] ~= delivery_count then
     return 'stale'
@@ -27,6 +28,8 @@ local function settle(id, delivery_count, action, millis)
     return 'settled'
   end
 
+  -- A deferred entry is due when its idle time reaches DEFERRED_IDLE_TIME. So set the idle time to
+  -- that number minus the delay.
   local consumer, idle_time = DEFERRED_CONSUMER, DEFERRED_IDLE_TIME - tonumber(millis)
   if action == 'extend' then
     consumer, idle_time = consumer_for_lease(millis), 0

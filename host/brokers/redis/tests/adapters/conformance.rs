@@ -177,8 +177,8 @@ impl Backend for Trial {
         self.run_client(&[&names.of(Role::Source), &count.to_string()]).await
     }
 
-    /// There is nothing to measure, because the delivery count is already an integer in the
-    /// script's reply.
+    /// The suite measures how much memory it takes to read a delivery count. Here that takes none,
+    /// because the count is already an integer in the script's reply.
     async fn allocations_of_counting(&self) -> Result<Option<u64>> {
         Ok(None)
     }

@@ -144,7 +144,7 @@ async fn after_a_failover_the_host_connects_to_the_new_primary(old: Server) {
     let streams = Streams::new(&old.url()).await;
     let (source, events) = (streams.open_source().await, streams.open_sink(&streams.events).await);
 
-    // The old primary keeps its connections open.
+    // Turn the old primary into a replica, as a failover does. It keeps its connections open.
     old.run_line("REPLICAOF 127.0.0.1 1");
     let received = source.receive(request(1, Duration::ZERO, LEASE)).await;
     assert!(matches!(received, Err(ReceiveError::Unavailable(..))), "{received:?}");

@@ -152,6 +152,7 @@ async fn large_entries_are_spread_over_receives_and_lose_no_delivery(server: Ser
     let source = streams.open_source().await;
     (0..5).for_each(|_| add_large(&server, 5 << 20));
 
+    // A receive stops once it has read 8 MiB, so it gets at most two of these entries.
     for expected in [2, 2, 1, 0] {
         let counts = Vec::from_iter(receive_now(&*source).await.iter().map(count));
         assert_eq!(counts, vec![Count(0); expected]);

@@ -26,7 +26,8 @@ async fn open_error(streams: &Streams) -> String {
     streams.connection.open_source(&streams.source).await.err().expect("an error").message
 }
 
-/// Creates the user of the reference page, and returns a URL with it.
+/// Creates a user with the command in `docs/reference/redis.md`. Returns a URL that signs in as
+/// that user.
 fn create_user(server: &Server) -> String {
     let command = REFERENCE.lines().find(|line| line.starts_with("ACL SETUSER")).unwrap();
     server.run_line(&command.replace("~orders*", "~orders ~dead"));

@@ -29,9 +29,9 @@ const RECORD_OVERHEAD: usize = 1024;
 const ORDINARY_BYTES: usize = 1_100_000;
 /// No batch may decompress to more, however much memory the host has.
 const MAX_DATA_BYTES: usize = 100_000_000;
-/// A consumer unpacks no further batch while this much waits for its poll.
+/// A consumer unpacks no further batch while more than this many unpacked bytes wait to be polled.
 const MAX_QUEUED_BYTES: usize = 16 << 20;
-/// On a small host, that limit is lower: the memory for messages, divided by this number.
+/// Lowers `MAX_QUEUED_BYTES` on a small host, to a sixteenth of the host's memory for messages.
 const QUEUED_DIVISOR: usize = 16;
 /// A batch that has waited for memory this long is reported.
 const MAX_SILENT_WAIT: Duration = Duration::from_secs(2);
@@ -39,10 +39,12 @@ const MAX_SILENT_WAIT: Duration = Duration::from_secs(2);
 /// batch at a time, so most of the entries are outdated by then.
 const MAX_REFUSED_BATCHES: usize = 10_000;
 
-/// The total size of the unpacked batches of all consumers. Its limit equals the host's memory for
-/// messages, and comes on top of that memory.
+/// The total size of the unpacked batches of all consumers. Batches have a separate budget, as
+/// large as the one for messages: a host that allows 64 MiB of messages also allows 64 MiB of
+/// batches.
 static ALL_BATCHES: AtomicUsize = AtomicUsize::new(0);
-/// Large batches are decompressed one at a time, because their size is known only afterwards.
+/// Lets only one thread at a time decompress a large batch. A batch's size is known only
+/// afterwards, so several at once could use far more memory than the limit.
 static LARGE_BATCH: Mutex<()> = Mutex::new(());
 
 /// Why a batch isn't unpacked.
@@ -98,9 +100,10 @@ impl Unpacker {
         Arc::new(Self { memory, queued, refused, is_restoring })
     }
 
-    /// Lets large records through while a window is being restored, which means that it reads the
-    /// previous owner's unfinished records again. Such a window frees no memory until it has all
-    /// those records. Without this exception, two restores could wait for each other forever.
+    /// While this is set, a large record needn't wait for free memory. Set it while a window is
+    /// being *restored*, that is, while the host reads again the records that the partition's
+    /// previous owner left unfinished. Such a window frees no memory until it has all those
+    /// records, so two restores could otherwise wait for each other's memory forever.
     pub(crate) fn set_restoring(&self, is_restoring: bool) {
         self.is_restoring.store(is_restoring, Relaxed);
     }
@@ -157,8 +160,8 @@ impl Unpacker {
         let batches = ALL_BATCHES.load(Relaxed);
         let batch_fits = total <= ORDINARY_BYTES || batches + total <= capacity;
 
-        // A record may take only half of the free memory, because it counts twice during its call:
-        // once in its window, and once in the subscription's pump.
+        // A record may take only half of the free memory, because it is counted twice while its
+        // handler runs: by its window, and by the pump, which passes it to the handler.
         let free = capacity.saturating_sub(self.memory.used() + batches);
         let max_record = (free / 2).max(self.memory.equal_part()).max(ORDINARY_BYTES);
         let record_fits = largest_record <= max_record || self.is_restoring.load(Relaxed);

@@ -1,14 +1,18 @@
 //! The thread that is a member of the consumer group. It reads records, commits, and rebalances.
 //!
-//! One thread does all three, so a commit can't overlap a change of the assignment. That matters,
-//! because Kafka accepts any member's commit for any partition. The thread never waits for a
-//! handler, so neither a slow call nor a pause makes it leave the group.
+//! Kafka accepts a member's commit even for a partition that has moved to another member. One
+//! thread does all three tasks, so that no partition can move away while we commit for it. The
+//! thread never waits for a handler, so neither a slow call nor a pause makes it leave the group.
 //!
 //! A confirmed commit proves that we were a member when we sent it. The group keeps a member for
-//! `session_timeout` after its last heartbeat. To be safe, the host trusts a commit for only two
-//! thirds of that time, and commits regularly to renew it.
+//! `session_timeout` after its last heartbeat. To be safe, the host assumes that it owns its
+//! partitions for only two thirds of that time after a commit: 30 s by default. It commits
+//! regularly to extend that time.
 //!
-//! After any lasting error, a new client joins and continues from the last commit.
+//! After an error that a retry can't fix, the thread joins again with a new client, and continues
+//! from the last commit.
+//!
+//! Each partition's unfinished records are kept in a *window*. A commit stores a list of them.
 
 mod read;
 mod rebalance;
@@ -50,8 +54,9 @@ pub(super) fn run(client: &Client, spec: &SourceSpec, shared: &Shared, wakeups: 
             continue;
         }
 
-        // Once a newer Pumphouse has committed, check the commits before joining. Each attempt to
-        // join would otherwise take partitions from the newer hosts, only to fail again.
+        // This host can't read the commits of a newer Pumphouse. Once it has seen one, it checks
+        // the commits before it joins. Each attempt to join would otherwise take partitions from
+        // the newer hosts, only to fail again.
         let checked = if has_seen_newer_commit { check_commits(client, spec) } else { Ok(()) };
         if let Err(error) = checked.and_then(|()| run_session(client, spec, shared, wakeups)) {
             has_seen_newer_commit |= is_newer_commit(&error);
@@ -171,7 +176,7 @@ impl Member<'_> {
 
     /// Starts to leave the group if the topic was deleted and created again. The client would
     /// continue at its old offsets in the new topic. Our commits have the old topic's id, so the
-    /// next owner starts at the beginning and reports the loss.
+    /// next owner sees that they don't apply. It starts at the beginning, and reports the loss.
     fn check_topic_id(&mut self) {
         let state = self.shared.state.lock();
         let has_changed = state.is_member

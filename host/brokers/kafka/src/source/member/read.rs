@@ -100,12 +100,14 @@ impl Member<'_> {
         let _ = consumer.seek(&self.spec.topic, number, Offset::Offset(position), SEEK_TIMEOUT);
     }
 
-    /// Reads a partition again from its oldest offset, after one of its records was found replaced.
-    /// That record shows a truncation, but not where the new records begin.
+    /// Reads a partition again from its oldest offset. Call this if an offset holds a different
+    /// record than before. That shows that the partition was truncated and written again, but not
+    /// where the new records begin.
     fn rewind_to_beginning(&mut self, number: i32, saved: &Checkpoint) {
         match self.client.inspector().and_then(|it| it.offsets(&self.spec.topic, number)) {
             Ok(offsets) => self.rewind(number, saved, offsets.start),
-            // Leave the group. After joining again, the member compares the record again.
+            // Leave the group. After joining again, the member finds the replaced record once more,
+            // and retries.
             Err(error) => self.start_leaving(error),
         }
     }
@@ -190,8 +192,8 @@ impl Member<'_> {
                 }
                 true
             }
-            // The client would skip these unreadable records, and the window would take them for
-            // offsets without a record. So leave, and try again.
+            // The client would skip these unreadable records. The window would conclude that their
+            // offsets are empty, and the records would be lost. So leave, and try again.
             Some(Code::BadMessage | Code::InvalidMessage | Code::NotImplemented) => true,
             // The client recovers from an outage itself.
             _ => !error.kind.is_retryable(),

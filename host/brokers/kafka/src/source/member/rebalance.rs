@@ -107,9 +107,9 @@ impl Member<'_> {
         let positions = loaded.iter().map(|it| (it.number, it.window.position()));
         let mut positions = client::position_list(topic, positions)?;
         let loaded_numbers = Vec::from_iter(loaded.iter().map(|it| it.number));
-        // Partitions without a leader couldn't be loaded, so assign them at their end. When one has
-        // a leader again, the client reports its end or a new record, and `leave_if_unloaded` makes
-        // the member join again.
+        // We couldn't find where to continue in a partition without a leader. Assign it anyway, at
+        // its end, only to learn when it has a leader again. The client then reports the end or a
+        // new record, and `leave_if_unloaded` makes the member join again and load the partition.
         let unloaded = Vec::from_iter(numbers.iter().filter(|it| !loaded_numbers.contains(it)));
         for number in &unloaded {
             positions.add_partition_offset(topic, **number, Offset::End).map_err(from_kafka)?;

@@ -1,8 +1,9 @@
-//! Reads the partitions that this host keeps, while those that move wait for their calls.
+//! During a slow rebalance, reads the partitions that this host keeps.
 //!
-//! The member's client fetches nothing until we answer its rebalance. So a second client, which
-//! doesn't join the group, reads until then. If both clients read a record, the partition's window
-//! ignores the second copy.
+//! When the group takes a partition away, we answer only after the handler's calls for that
+//! partition have ended. Until then, the member's client fetches nothing from any partition. So a
+//! second client, which doesn't join the group, reads the other partitions meanwhile. If both
+//! clients read a record, the second copy is ignored.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -57,9 +57,9 @@ pub(super) struct Shared {
     pub(super) warned_missing_id: AtomicBool,
 }
 
-/// How many unsettled dead letters may keep their payload in `Held::fallback`. A job that lists or
-/// redrives dead letters leaves all that it reads unsettled. Without this limit, the whole queue
-/// would end up in memory.
+/// How many unsettled dead letters may keep their payload in case they must be republished. A job
+/// that lists or redrives dead letters leaves all that it reads unsettled. Without this limit, the
+/// whole queue would end up in memory.
 const MAX_DEAD_LETTER_FALLBACKS: usize = 32;
 
 pub(super) struct Consumer {
@@ -71,12 +71,14 @@ pub(super) struct Consumer {
     /// The deliveries that the host is working on, by their id in the session.
     unsettled: Mutex<HashMap<u32, Unsettled>>,
     deferred: DelayQueue<Held>,
-    /// The messages that arrived before their due time. A sender can forge a due time, so these
-    /// messages don't go into `deferred`, which stops receiving when it is full. If `early` is
-    /// full, further messages go to the handler before they are due.
+    /// The messages that arrived before their due time. They are kept apart from `deferred`,
+    /// because the source stops receiving when `deferred` is full, and a sender could fill it by
+    /// forging due times. If `early` is full, further messages just go to the handler before they
+    /// are due.
     early: DelayQueue<Held>,
-    /// Has a token for each receive, unsettled delivery and settlement in progress. A consumer that
-    /// must disconnect during a pause waits until no token is left.
+    /// Has a token for each receive, unsettled delivery and settlement in progress. If the queue
+    /// delivers to only one consumer at a time, a paused consumer disconnects to let another take
+    /// over. It first waits until no token is left.
     activity: TaskTracker,
     /// The ids that `make_id` has derived from a hash, and that are in use. Requeuing a dead letter
     /// frees its id, so the dead letter can get that id again on its next delivery.
@@ -228,10 +230,10 @@ impl Consumer {
 
         let (method, skips_handler) = match kind {
             _ if is_local => (republish(count.saturating_add(1)), false),
-            // The crash guard counts by message id how often the host has died during a call
-            // (C-17). The queue stores an id that we made only when we requeue the message, and a
-            // message that kills its host never gets that far. So if a redelivered message has no
-            // id, requeue it with one before the call.
+            // To stop a message that keeps killing its host, the host counts its unfinished calls
+            // by message id (C-17). An id that we made up is stored in the queue only when we
+            // requeue the message, and a killed host never does that. So if a redelivered message
+            // has no id, requeue it with one before the call.
             Kind::Quorum => {
                 let needs_id = new_id.is_some() && counters.failed_deliveries > 0;
                 (ReleaseMethod::Requeue { new_id, has_due }, needs_id)
@@ -246,9 +248,9 @@ impl Consumer {
             Kind::Classic => (ReleaseMethod::Requeue { new_id, has_due }, false),
         };
         let held = hold(method, count.saturating_add(1), None);
-        // After a start during an alarm, the constraints are unknown, and the consumer returns no
-        // messages until the alarm ends. The message would be stuck, so the handler gets it
-        // instead.
+        // If the host has started during a memory or disk alarm, it can't read the queue's
+        // settings. Until it can, it returns no messages to the queue. This message would be stuck,
+        // so give it to the handler instead.
         if skips_handler && knows_settings {
             held.wait_in(&self.deferred, Duration::ZERO);
             return None;
@@ -357,8 +359,9 @@ impl Consumer {
         let Shared { spec, publisher, monitor, .. } = &*self.shared;
         let Constraints { kind, limit, max_delay, .. } = monitor.constraints();
         message.adapt_to(limit);
-        // A new policy may have lowered the consumer timeout, and with it `max_delay`. The message
-        // then returns to the queue early, and carries its due time so that the delay continues.
+        // `max_delay` is at most half of RabbitMQ's consumer timeout, which a new policy may have
+        // lowered. The message then returns to the queue early, and carries its due time so that
+        // the delay continues.
         let defer = |message: Held| message.wait_in(&self.deferred, delay.min(max_delay));
         let (bytes, needs_payload) =
             (message.bytes(), matches!(message.method, ReleaseMethod::Republish { .. }));

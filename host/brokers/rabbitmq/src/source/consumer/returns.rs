@@ -71,8 +71,8 @@ impl Consumer {
         self.session.ended().run_until_cancelled(monitor.run(client, spec)).await;
     }
 
-    /// Returns all buffered and deferred messages, even those that aren't due. Takes back the
-    /// unused credit first, so that RabbitMQ doesn't immediately deliver the messages to us again.
+    /// Returns all buffered and deferred messages, even those that aren't due. First withdraws our
+    /// open requests for messages, so that RabbitMQ doesn't immediately deliver these to us again.
     async fn return_everything(&self) -> Result<(), Error> {
         self.return_surplus().await?;
         let mut messages = self.deferred.take_all();
@@ -101,8 +101,9 @@ impl Consumer {
         for transfer in surplus {
             let returns = wire::decode(&transfer.payload, spec.purpose).counters.all_returns;
             if transfer.is_local {
-                // Only our copy in memory has this message's current count. Requeuing the original
-                // would lose that count, so keep the copy for the next receive.
+                // We failed to republish this message, so its current count is only in our copy in
+                // memory. Requeuing the original would lose that count, so keep the copy for the
+                // next receive.
                 self.session.redeliver(transfer.id, transfer.payload);
             } else if constraints.limit.is_near(returns.saturating_add(1)) {
                 // A requeue would bring the message too close to the delivery limit.
@@ -165,7 +166,8 @@ impl Consumer {
                 }
                 let mut annotations = Vec::new();
                 annotations.extend(new_id.map(|new_id| (wire::ID_ANNOTATION, new_id)));
-                // Overwrite an old or forged due time with one in the past.
+                // If the message needs no delay but arrived with a due time, that time is old or
+                // forged. Overwrite it with one in the past, so that no host waits for it.
                 let due = if due.is_none() && has_due { Some(Timestamp(0)) } else { due };
                 annotations.extend(due.map(|due| (wire::DUE_ANNOTATION, due.0.to_string())));
                 return Some((id, DeliveryState::Failed(annotations)));
