@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// The name of the custom section with a handler's files. It holds a tar archive of regular
-/// files. In a composed component, it may belong to one of the parts.
+/// The name of the custom section with a handler's files. It holds a tar archive of regular files.
+/// If the component is composed of several components, the section may be inside one of those.
 pub const FILES_SECTION: &str = "pumphouse:files";
 
 /// About the largest size of an encoded [`BundleIndex`].

@@ -28,7 +28,8 @@ pub const TENANT_ARGUMENT: &str = "tenant";
 /// The exit status of a worker that couldn't start its threads.
 pub const EXIT_NO_THREADS: u8 = 75;
 
-/// How long a call may wait in its worker before its deadline starts.
+/// A call's deadline starts when the call first gets its turn to compute in the worker, but at most
+/// this long after the supervisor has sent the call.
 pub const MAX_START_DELAY: Duration = Duration::from_millis(500);
 /// The time limit of a last call, unless `limits.deadline` is shorter. A last call has no message,
 /// and lets an instance finish its background work before it ends.
@@ -110,9 +111,9 @@ pub struct IdentityData {
     /// sender who can make the handler fetch a URL could get the keys. `None` if the handler has no
     /// role.
     pub aws_token: Option<String>,
-    /// The role's recent keys. The current ones come first.
+    /// The role's recent keys. The current ones come first, and the others are only for redacting.
     pub aws_keys: Vec<AwsKeys>,
-    /// The service account's address.
+    /// The service account's email address.
     pub google_account: Option<String>,
     /// The service account's recent access tokens for Google Cloud. The current one comes first.
     pub google_tokens: Vec<GoogleToken>,
@@ -130,8 +131,8 @@ pub struct CallData {
     pub instance: Option<Id>,
     /// What the call does with its instance.
     pub purpose: Purpose,
-    /// The call's messages. A call that handles no message, such as a check, gets one empty message
-    /// as a placeholder.
+    /// The call's messages. A call that handles no message, such as one that only checks whether an
+    /// instance starts, gets one empty message as a placeholder.
     pub batch: Vec<InvocationData>,
     /// Whether the worker sends a log entry for each HTTP request.
     pub logs_requests: bool,
@@ -148,11 +149,12 @@ pub struct CallData {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purpose {
     /// Passes the batch to the instance, which gets no further messages. The worker keeps the
-    /// instance only if it takes a last call.
+    /// instance only if the component supports `LastCall`.
     HandleOnce,
     /// Passes the batch to the instance, and keeps the instance for the next call if it is healthy.
     HandleAndKeep,
-    /// Only starts the instance. The answer `ack` means that it has started.
+    /// Only starts the instance, to check a new version. The answer `ack` means that it has
+    /// started.
     CheckStart,
     /// Like `CheckStart`, but also fails if the component takes no batches.
     CheckBatches,
@@ -173,8 +175,8 @@ impl Purpose {
     }
 }
 
-/// An [`Invocation`] without its effects. The effects are its outbox for published messages, its
-/// transaction and its span, and they stay in the host.
+/// One message of a call: an [`Invocation`] without its effects. The effects stay in the host. They
+/// are the outbox that collects published messages, the transaction and the tracing span.
 #[derive(Serialize, Deserialize)]
 pub struct InvocationData {
     /// The message's id.

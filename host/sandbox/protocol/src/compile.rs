@@ -1,8 +1,8 @@
 //! The exchange between the supervisor, which is the sandbox's part of the host, and a compiler.
 //!
 //! The compiler gets its [`Task`] and its limits as arguments. Its input starts with the component.
-//! Its output is two frames, and either may be an error instead. A frame has one byte for its kind,
-//! eight bytes (little-endian) for the length, and the content.
+//! Its output is two frames, and either may hold an error instead of a result. A frame has one byte
+//! for its kind, eight bytes (little-endian) for the length, and the content.
 
 use std::ffi::OsString;
 use std::io::{self, Write};
@@ -34,21 +34,22 @@ pub enum Task {
     /// [index](crate::bundle::BundleIndex), and is empty if there are none. The second has the
     /// component's [`Summary`].
     Inspect,
-    /// Compiles the component. The input continues with the compiled functions of the previous
-    /// version, which the compiler reuses. The first frame has the functions of this version, and
-    /// the second has the artifact, which is the complete machine code.
+    /// Compiles the component. In the input, the component is followed by the compiled functions of
+    /// the handler's previous version, which the compiler reuses. The first frame has the functions
+    /// of this version, and the second has the artifact, which is the complete machine code.
     Compile,
 }
 
 /// All that the supervisor learns about a component's file.
 ///
-/// A compromised compiler could lie here, but would harm only its own tenant. The digests name
-/// files in that tenant's cache, and the worker enforces the limits.
+/// A compromised compiler could lie here, but would harm only its own tenant. The digests only name
+/// files in that tenant's cache. A false size gains nothing, because the process that runs the
+/// component enforces the limits anyway.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
     /// Chooses the pool for the component's instances.
     pub profile: Profile,
-    /// Whether its instances are reused, unless `reuse_instances` says otherwise.
+    /// Whether its instances are reused if the handler's configuration has no `reuse_instances`.
     pub reuses_instances: bool,
     /// Whether its instances take a last call, in which they finish their background work.
     pub has_last_call: bool,
@@ -100,7 +101,8 @@ pub struct CompilerArgs {
     pub component_bytes: u64,
     /// Whether the compiler lowers its priority, so that calls go first.
     pub is_low_priority: bool,
-    /// Whether the compiler refuses to read the component without seccomp.
+    /// Whether the compiler stops before it reads the component, if it can't confine itself with
+    /// seccomp.
     pub requires_seccomp: bool,
     /// How many threads compile.
     pub threads: usize,

@@ -22,8 +22,9 @@ use crate::network::{LoggedRequest, ServerFailure, SocketRequest};
 /// Maximum size of an event: a message or a statement of 10 MiB, and room for its other fields.
 pub const MAX_EVENT_BYTES: usize = 16 * 1024 * 1024;
 
-/// Maximum size of one answer or log line that a guest passes to its worker. Unless the guest may
-/// publish or run SQL, this also limits the arguments of every other function that it imports.
+/// Maximum size of one answer or log line that a guest passes to its worker. The same limit applies
+/// to the arguments of every function that the guest imports. Only a guest that may publish or run
+/// SQL has a higher limit for arguments.
 pub const MAX_RESULT_BYTES: usize = 1024 * 1024;
 
 /// The supervisor shortens a log line or the text of an error to this size.
@@ -46,8 +47,8 @@ const MAX_LINES: usize = 32;
 /// It can use the grants of any call or version in this worker.
 ///
 /// The supervisor kills a worker whose frame is malformed, exceeds [`MAX_EVENT_BYTES`], or names a
-/// call that the worker never had or has finished. It ignores events for a cancelled call. The time
-/// that it spends on events counts towards the tenant's share of the processors.
+/// call that the worker never had or has already finished. It ignores events for a cancelled call.
+/// The time that it spends on events counts towards the tenant's share of the processors.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Event {
     /// The first event. Lists the parts of the worker's confinement that the operating system has
@@ -55,12 +56,12 @@ pub enum Event {
     /// supervisor kills a worker that sends it again.
     Ready(Bounded<MissingPart, { ConfinementPart::ALL.len() }>),
     /// Answers a `Command::Create`. The supervisor escapes and shortens an error, and passes the
-    /// result to the waiting deployment or call. It kills the worker if it awaits no answer with
-    /// this id.
+    /// result to the waiting deployment or call. If it isn't waiting for an object with this id, it
+    /// kills the worker.
     Created(Id, Result<(), LoadError>),
-    /// Ends a call. The supervisor limits the [`Answer`]'s fields, and the host then removes,
-    /// retries or rejects the message. An outcome that arrives well after the deadline becomes a
-    /// fault.
+    /// Ends a call. The supervisor caps the sizes and times in the [`Answer`], and the host then
+    /// removes, retries or rejects the message. An outcome that arrives well after the deadline
+    /// becomes a fault.
     ///
     /// There is no answer if the call was cancelled, or if the worker's own code has panicked.
     Finished(Id, Option<Box<Answer>>),
@@ -71,10 +72,11 @@ pub enum Event {
     /// its configured limits.
     Waiting {
         /// The number of calls that wait in an imported function, for example for an HTTP response.
-        /// The supervisor caps it at the amount of unfinished work that it has given the worker.
+        /// The supervisor caps it at the number of calls and `Command::Create`s that the worker
+        /// hasn't finished.
         in_host_call: usize,
         /// Whether a call has waited too long for a processor since the last such event. The
-        /// supervisor then throttles the tenant.
+        /// supervisor then throttles the tenant: it lets the tenant have fewer calls at a time.
         is_late: bool,
     },
     /// Asks for a `Command::Reply` with this id, which the worker chooses. While 2,048 replies are
@@ -93,9 +95,9 @@ pub enum Event {
         /// `None` if the operation was cancelled.
         result: Option<SpanResult>,
     },
-    /// Reports how busy a version is. While the version keeps its tenant's processors busy, the
-    /// supervisor delays each new instance by up to two seconds, so that the call can reuse one
-    /// instead. It ignores an unknown version.
+    /// Reports how busy a version is. While the version's calls keep the tenant's processors busy,
+    /// another instance would only wait too. So the supervisor lets a new call wait up to two
+    /// seconds for an existing instance to become free. It ignores an unknown version.
     Computing {
         /// The version that the calls belong to.
         version: Id,
@@ -122,8 +124,8 @@ pub enum Request {
         message: Publication,
     },
     /// Runs a statement on the call's database connection. The privileges of the granted role limit
-    /// what it can do. The supervisor refuses `COPY` and two-phase commit. Unless transactions are
-    /// manual, it also refuses to begin or end one.
+    /// what it can do. The supervisor refuses `COPY` and two-phase commit. It also refuses to begin
+    /// or end a transaction, unless the grant has `transactions = "manual"`.
     ///
     /// One statement runs at a time, one more may wait, and the call's end cancels both. A
     /// statement and its result may have 10 MiB each.
@@ -147,8 +149,9 @@ pub enum Request {
     /// scheme, host and port against the version's grant, and looks up the name itself. A private
     /// address needs a rule that allows it. The admin API and metadata servers are always refused.
     ///
-    /// The worker must have an open call, of any version. The name may have 255 bytes, connecting
-    /// may take five minutes, and the connection counts towards the tenant's and the host's limits.
+    /// The worker must be running at least one call, which may belong to any version. The name may
+    /// have at most 255 bytes, and connecting may take at most five minutes. The connection counts
+    /// towards the tenant's and the host's limits.
     ///
     /// The supervisor doesn't see the traffic, so a compromised worker can send that server
     /// anything.
@@ -159,17 +162,17 @@ pub enum Request {
         request: SocketRequest,
     },
     /// Reserves more memory for a call, up to its `limits.memory`. If the host has too little
-    /// memory, the supervisor aborts a call, which may be this one. It handles one such request of
-    /// a call at a time. If several arrive meanwhile, it keeps only the latest.
+    /// memory, the supervisor aborts a call, which may be this one. For each call, it handles one
+    /// such request at a time. If several arrive meanwhile, it keeps only the latest.
     Memory {
         /// The call.
         call: Id,
         /// The size that its instance has reached.
         bytes: u64,
     },
-    /// Like [`Request::Dial`], for `grants.tcp`. The supervisor also refuses the store's server and
-    /// the host's proxy. If the rule has reached its `max_connections`, the reply waits until there
-    /// is room.
+    /// Like [`Request::Dial`], for `grants.tcp`. The supervisor also refuses to connect to the
+    /// host's own database server or HTTP proxy. If the rule has reached its `max_connections`, the
+    /// reply waits until there is room.
     ///
     /// The connection belongs to the call's instance. When that instance gets no more calls, the
     /// supervisor closes the connection, or drops the waiting request without a reply.
@@ -181,8 +184,8 @@ pub enum Request {
         /// The server's port.
         port: u16,
     },
-    /// Gets a token of the service account in a version's grants. The worker must have an open
-    /// call, of any version.
+    /// Gets a token of the service account in a version's grants. The worker must be running at
+    /// least one call, which may belong to any version.
     ///
     /// The audience or the scopes may have 1,024 bytes. A handler gets at most ten new tokens a
     /// second, and 16 requests may wait.
@@ -201,7 +204,7 @@ pub struct Publication {
     pub headers: Bounded<(String, String), MAX_HEADERS>,
     /// The media type of the body.
     pub content_type: Option<String>,
-    /// `None` keeps the incoming message's key. An empty text means no key.
+    /// `None` gives the outgoing message the incoming message's key. An empty text means no key.
     pub ordering_key: Option<String>,
     /// How long the broker waits before it delivers. The supervisor raises it to at least 1 ms.
     pub delay: Option<Duration>,
@@ -247,22 +250,24 @@ pub struct Answer {
     pub result: Result<Bounded<Outcome, MAX_BATCH_SIZE>, FaultData>,
     /// What the call used. The supervisor caps the counts, and limits times to the call's duration.
     pub usage: CallUsage,
-    /// The last lines of the guest's output. Dropped unless the handler may log.
+    /// The last lines of the guest's output. The supervisor drops them unless the handler has
+    /// `grants.logging`.
     pub output: Lines,
-    /// How long the subscription should start no calls. Clamped to between 100 ms and 10 minutes.
+    /// A pause that the handler has asked for: its subscription starts no calls for this long.
+    /// Clamped to between 100 ms and 10 minutes.
     pub hold: Option<Duration>,
     /// How long the call waited to run. Capped at the call's duration.
     pub waited: Duration,
     /// Whether it waited so long that its tenant was throttled.
     pub is_late: bool,
-    /// Whether the worker has kept the instance for another call. That may be only its last call,
-    /// which has no message and lets it finish its background work.
+    /// Whether the worker has kept the instance for another call. That call may be the instance's
+    /// *last call*, which has no message and lets the instance finish its background work.
     pub keeps_instance: bool,
     /// Whether the instance must get no more messages, only its last call.
     pub is_spent: bool,
     /// The time until the instance's next background work, such as a timer, is due. The supervisor
     /// uses this for only two decisions: whether to report lost work when the instance ends, and
-    /// which of the tenant's instances must give up its connections.
+    /// which of the tenant's instances loses its connections when they run short.
     pub next_due: Option<Duration>,
 }
 
@@ -277,10 +282,10 @@ pub struct FaultData {
     pub backtrace: Lines,
     /// What the guest logged last.
     pub last_logs: Lines,
-    /// The kind of grant that the guest lacked, if any. The commands `dev`, `test` and `invoke`
-    /// choose a hint by it.
+    /// The kind of grant that the guest lacked, if any. The commands `dev`, `test` and `invoke` use
+    /// it to choose the hint that they print.
     pub missing_grant: Option<MissingGrant>,
-    /// The delay that the handler chose before it failed.
+    /// The delay before the message's retry, if the handler chose one before it failed.
     pub retry_delay: Option<Duration>,
 }
 
@@ -292,7 +297,7 @@ pub type Lines = Bounded<String, MAX_LINES>;
 pub enum LoadError {
     /// The engine rejects the artifact.
     Rejected(String),
-    /// The component doesn't fit this host or its handler.
+    /// The component is incompatible with this host, or with its handler's limits.
     Incompatible(String),
     /// The cause has nothing to do with the component.
     Host(String),
@@ -303,8 +308,8 @@ pub enum LoadError {
 /// Something that a call logs. Only the worker redacts secrets, so a compromised one can log them.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum LogEntry {
-    /// The guest has logged a line. Needs the grant for logging. The tenant's rate limit applies to
-    /// the operator's log.
+    /// The guest has logged a line. Needs `grants.logging`. The supervisor drops lines that exceed
+    /// the tenant's rate limit.
     Line {
         /// The severity.
         level: LogLevel,
@@ -325,23 +330,24 @@ pub enum LogEntry {
     MissingGrant(String),
     /// The guest has sent an HTTP request. Logged at debug level, within the tenant's rate limit.
     Request(LoggedRequest),
-    /// The guest believes that it has committed some SQL changes, although only an ack commits
-    /// them. If the call's transaction is then rolled back, the supervisor warns, once for each
-    /// version.
+    /// The guest believes that it has committed some SQL changes. In fact they stay in the call's
+    /// transaction, which the host commits only if the handler acknowledges the message. If that
+    /// transaction is then rolled back, the supervisor warns, once for each version.
     Commit,
     /// The guest has asked for a setting or a secret that it doesn't have. It is only a warning,
     /// because the value may be optional.
     MissingValue(String),
-    /// A granted server has failed. The version's status shows the latest ones, so a compromised
-    /// worker can only mislead about its own tenant.
+    /// A request or connection to a server in the handler's grants has failed. The version's status
+    /// shows the latest failures. The supervisor can't verify them, but a false one affects only
+    /// the worker's own tenant.
     ServerFailed {
         /// The server's name and port.
         server: String,
         /// What the worker claims to have seen.
         failure: ServerFailure,
     },
-    /// Work that doesn't belong to the call's message has failed, with this error. The handler's
-    /// status shows the latest ones. The tenant's rate limit applies to the operator's log.
+    /// Background work, such as a timer, has failed with this error. The handler's status shows the
+    /// latest such failures. The tenant's rate limit applies to the operator's log.
     BackgroundFailure(String),
 }
 

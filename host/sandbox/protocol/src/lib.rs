@@ -5,7 +5,8 @@
 //! file. The worker sends [`Event`]s: **`events.rs` lists all that a worker may ask for.** A worker
 //! trusts the supervisor, and the supervisor trusts nothing in an event.
 //!
-//! A compiler is a worker with a simpler exchange, in [`compile`]. It can ask for nothing.
+//! A compiler is a similar process that compiles one component. It has a simpler protocol, in
+//! [`compile`]. It can ask for nothing.
 
 mod bounded;
 pub mod bundle;

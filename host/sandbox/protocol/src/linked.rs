@@ -1,4 +1,5 @@
-//! The part of the worker's code that the supervisor can call in its own process.
+//! The part of the worker's code that the supervisor can call in its own process. A worker runs one
+//! tenant's handlers, and the supervisor is the part of the host that controls the workers.
 
 use std::io;
 use std::os::unix::net::UnixStream;
@@ -10,7 +11,8 @@ use crate::profile::{PoolSizes, Profile};
 /// The worker's code, as it is linked into the host's program.
 ///
 /// If the settings name no programs for workers and compilers, the supervisor runs this code on its
-/// own threads. Otherwise it only asks about the engine, and passes none of a tenant's data.
+/// own threads. Otherwise the supervisor calls this code only to ask about the WebAssembly engine,
+/// and passes it none of a tenant's data.
 pub trait LinkedWorker: Send + Sync {
     /// A hash of everything about the engine that affects compiled code.
     fn engine_hash(&self) -> u64;

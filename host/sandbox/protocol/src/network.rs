@@ -31,7 +31,7 @@ impl HttpGrant {
 /// Asks for a connection to a server.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct SocketRequest {
-    /// The scheme, which must be the rule's.
+    /// The scheme. A rule in the handler's `grants.http` must allow it for this server.
     pub scheme: HttpScheme,
     /// The server's name or address.
     pub host: String,
@@ -111,7 +111,7 @@ pub enum Refusal {
     Proxy,
 }
 
-/// How a granted server has failed.
+/// How a server in a handler's grants has failed.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub enum ServerFailure {
     /// Its name couldn't be looked up.

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::common::format_size;
 
-/// The name of an optional export, without its version. A call to it makes the runtimes for Python
-/// and JavaScript import the handler's modules. Otherwise they do that when the first message
-/// arrives.
+/// The name of an optional export, without its version. Calling it makes a Python or JavaScript
+/// component import the handler's modules. Without that call, the component imports them when the
+/// first message arrives.
 pub const LOAD_EXPORT: &str = "pumphouse:load/loader";
 /// The name of the optional export with which an instance finishes its background work.
 pub const LAST_CALL_EXPORT: &str = "pumphouse:background/last-call";
@@ -21,8 +21,8 @@ pub const PAGE_BYTES: u64 = 64 * 1024;
 /// address space, and they must all fit next to the largest lean and heavy pools.
 const MAX_COMPOSED_INSTANCES: usize = 256;
 
-/// The kind of guest that an engine's pool is made for. It depends only on the component's bytes,
-/// so a component has only one artifact.
+/// The kind of guest that an engine's pool is made for. A guest is a running component. The profile
+/// depends only on the component's bytes, and not on its handler's settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Profile {
     /// Compiled guests: many small instances.
@@ -62,13 +62,15 @@ const LEAN: ProfileLimits = ProfileLimits {
 const HEAVY: ProfileLimits =
     ProfileLimits { tables: 16, core_instances: 64, table_elements: 100_000, ..LEAN };
 
-/// Fits one part with an interpreter and 15 compiled ones. A compiled part has one memory, two
-/// tables and up to six core instances, including the engine's adapter for calls to the next part.
+/// Fits a guest of 16 parts: one with an interpreter, and 15 compiled ones. A compiled part has one
+/// memory, two tables and up to six core instances, including the engine's adapter for calls to the
+/// next part.
 const COMPOSED: ProfileLimits = ProfileLimits {
     memories: 16,
     tables: 48,
     core_instances: 160,
-    // A slot has eight times as many memories as in the other pools, so each keeps an eighth.
+    // A slot has eight times as many memories as in the other pools, so each memory keeps only an
+    // eighth as much resident.
     resident_bytes: MIB / 4,
     ..HEAVY
 };

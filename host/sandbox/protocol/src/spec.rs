@@ -35,7 +35,8 @@ pub struct VersionGrants {
     pub logging: bool,
     /// Settings by name.
     pub config: Option<BTreeMap<String, String>>,
-    /// The names in `config` whose values came from a variable or a file.
+    /// The names in `config` whose values came from an environment variable or a file. Logs hide
+    /// these values like secrets.
     pub config_references: BTreeSet<String>,
     /// Secrets by name.
     pub secrets: BTreeMap<String, String>,
@@ -69,7 +70,7 @@ impl VersionGrants {
     }
 
     /// The names of the values that should be redacted but can't be, because all their lines are
-    /// shorter than [`MIN_SECRET_BYTES`].
+    /// shorter than [`MIN_SECRET_BYTES`]. Values are redacted line by line.
     pub fn too_short_to_redact(&self) -> Vec<&str> {
         let mut names = Vec::new();
         for (name, value) in self.values_to_redact() {
@@ -85,7 +86,8 @@ impl VersionGrants {
 /// Whether a setting or secret can be passed to a guest as an environment variable.
 ///
 /// Guests store a variable as `NAME=value`, ended by a zero byte. So they would misread a name with
-/// `=`, and anything with a zero byte. Such a value is still available as a setting or secret.
+/// `=`, and anything with a zero byte. The guest can still read such a value through the interfaces
+/// for settings and secrets.
 pub fn can_be_variable(name: &str, value: &str) -> bool {
     !name.is_empty() && !name.contains(['=', '\0']) && !value.contains('\0')
 }

@@ -29,8 +29,8 @@ impl AbortSignal {
     }
 
     /// Creates the signal for a deployment's work, which counts as older than all calls. The
-    /// youngest work is aborted first, so the calls of a bad version can't block the rollback that
-    /// replaces it.
+    /// youngest work is aborted first. So if a bad version's calls fill the memory, they are
+    /// aborted, and not the rollback that replaces that version.
     pub(crate) fn for_deployment() -> Self {
         Self { start_order: 0, is_repeat: false, abort: Arc::default() }
     }

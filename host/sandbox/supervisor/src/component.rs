@@ -44,9 +44,9 @@ impl Fingerprint {
 pub(crate) struct ComponentReader {
     file: io::Take<File>,
     size: u64,
-    /// The file's fingerprint just before the first read, which is compared with another right
-    /// after the last. Only changes between those two matter, and a compiler may take long to start
-    /// reading or to answer.
+    /// The file's fingerprint just before the first read. It is compared with the fingerprint right
+    /// after the last read. Comparing from `open` to `finish` would also report harmless changes
+    /// while the compiler starts or works, which can take long.
     fingerprint: Option<Fingerprint>,
     has_changed: bool,
     hasher: Context,

@@ -37,7 +37,7 @@ pub enum SandboxError {
     /// The process for a tenant's handlers doesn't start.
     #[error("{0}; if you trust all handlers, set `host.isolation = \"none\"`")]
     Worker(TextError),
-    /// The system has too little of this for another worker.
+    /// The system has too little of this resource to start another worker process.
     #[error("can't start a worker: the host has run out of {0}; raise its limit")]
     Shortage(Shortage),
     /// A worker wasn't ready in time.
@@ -194,7 +194,8 @@ impl ComponentError {
             Self::NotStarted(_) => {
                 Some(Duration::from_secs(2_u64.saturating_pow(failures).min(60)))
             }
-            // This delay can be short, because callers also wait until the handler has its grants.
+            // This delay can be short, because callers don't retry before the missing secrets or
+            // keys have arrived.
             Self::MissingGrants(_) => Some(Duration::from_millis(100)),
             _ => Some(Duration::from_secs(5)),
         }
@@ -209,7 +210,8 @@ impl ComponentError {
 impl From<LoadError> for ComponentError {
     fn from(error: LoadError) -> Self {
         match error {
-            // The engine rejects a new artifact only if it doesn't fit into the pool.
+            // The engine rejects newly compiled code only if its instances wouldn't fit into the
+            // instance pool.
             LoadError::Rejected(reason) => {
                 Self::Incompatible(format!("it exceeds the limits of an instance: {reason}"))
             }

@@ -3,8 +3,9 @@
 //! Each instance needs a *slot* in the pool, and belongs to one version of one handler. It may be
 //! kept for another call if the handler returned an outcome or an error. Any other fault, or a
 //! cancellation, drops it. An idle instance keeps its slot until another call needs the slot.
-//! Starting an interpreter is expensive, so a slot only moves to another handler if that is fairer.
-//! See docs/adr/0014.
+//! Moving a slot to another handler ends its instance, and starting an interpreter is expensive. So
+//! while a version's own calls wait, it gives up a slot only to a tenant or version that has
+//! clearly fewer. See docs/adr/0014.
 //!
 //! Dropping a slot gives its instance a *last call*, in which it finishes its background work. The
 //! slot stays occupied until that call ends. Only a lack of memory and a shutdown `discard` an
@@ -101,9 +102,9 @@ impl Pool {
         let (mut handed_over, mut eviction) = (None, None::<oneshot::Receiver<()>>);
         let slot = poll_fn(|cx| {
             let mut acquired = permit.poll_acquire(cx);
-            // Evict idle instances one at a time, and wait for each one's last call. Only those
-            // that are idle already need checking: while this call waits, `release` hands over or
-            // frees every slot that it could use.
+            // Evict idle instances one at a time, and wait for each one's last call. There is no
+            // need to watch for instances that become idle later. While this call waits, `release`
+            // doesn't keep a slot that the call could use, but hands it over or frees it.
             while acquired.is_pending()
                 && eviction.as_mut().is_none_or(|done| Pin::new(done).poll(cx).is_ready())
             {
@@ -155,7 +156,8 @@ impl Pool {
 
         drop(idle);
         let Some(call) = self.next_call(&slot.group) else { return self.give_up(slot) };
-        // If the call has just stopped waiting, `send` frees the slot.
+        // If the call has just stopped waiting, `send` fails and returns the slot, and dropping
+        // that frees it.
         if slot.belongs_to(&call.group) {
             return drop(call.slot.send(slot));
         }
@@ -165,9 +167,9 @@ impl Pool {
         });
     }
 
-    /// Chooses the waiting call that gets a free slot of this group. Prefers a call of another
-    /// group that needs the slot more, and otherwise takes one of this group. Returns `None` if the
-    /// slot should go back to the semaphore, which chooses among the tenants.
+    /// Chooses the waiting call that gets a slot that this group has released. Prefers a call of
+    /// another group that needs the slot more, and otherwise takes a call of this group. Returns
+    /// `None` if the slot should go back to the semaphore, which chooses among the tenants.
     fn next_call(&self, group: &Arc<InstanceGroup>) -> Option<WaitingCall> {
         // A tenant above its fair share gives up one slot at a time. That slot counts as the
         // tenant's until its last call ends, so without `is_leaving`, the tenant would also lose
@@ -184,8 +186,8 @@ impl Pool {
         Some(waiting.remove(index))
     }
 
-    /// Frees the slot after its instance's last call. If another tenant waits for the slot, that
-    /// call gets only a short time.
+    /// Frees the slot after its instance's last call. If another tenant waits for the slot, the
+    /// last call gets a short time limit.
     fn give_up(&self, mut slot: InstanceSlot) {
         if !self.semaphore.is_needed_by_other(slot.group.tenant()) {
             return drop(slot);
@@ -257,7 +259,8 @@ impl IdleInstances for Pool {
 pub(crate) struct InstanceSlot {
     /// The instance between two calls. Without one, the next call must create it.
     pub(crate) instance: Option<RemoteInstance>,
-    /// Whether the tenant's usage counts this slot as an instance. It does from the first call.
+    /// Whether the tenant's usage counts this slot as an instance. That begins with the slot's
+    /// first call.
     is_counted: bool,
     /// The memory that is reserved for the instance. `None` while a call still waits for it.
     pub(crate) memory: Option<InstanceReservation>,
@@ -413,8 +416,8 @@ impl WarmPool {
     }
 
     /// Returns the slot that a call should run in. If `slot` is empty and the version's calls keep
-    /// the tenant's processors busy, a new instance would only wait too. So this waits for an
-    /// instance to become idle, and returns that instance's slot instead.
+    /// the tenant's processors busy, a new instance would only wait for a processor. So this waits
+    /// for an instance to become idle, and returns that instance's slot instead.
     pub(crate) async fn prefer_reuse(
         &self,
         slot: InstanceSlot,
@@ -427,8 +430,9 @@ impl WarmPool {
 
         let tenant = &self.group.owner.tenant;
         let _waiting = tenant.count_as_waiting();
-        // In a full pool, no instance becomes idle, because each goes to a call that waits for a
-        // slot. `find` then returns `Some(None)`, which ends the wait without an instance.
+        // In a full pool, no instance becomes idle, because each released slot goes straight to a
+        // call that waits for one. `find` then returns `Some(None)`, which ends the wait without an
+        // instance.
         let is_pool_full = || self.pool.semaphore.is_contended(tenant.id);
         let find = || match self.take_idle(0) {
             Some(idle) => Some(Some(idle)),

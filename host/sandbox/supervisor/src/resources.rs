@@ -23,8 +23,9 @@ use crate::settings::SandboxSettings;
 use crate::tenant::{MAX_CONCURRENT_DEPLOYS, TenantRegistry};
 use crate::workers::{RemoteCode, Workers};
 
-/// The number of blocking threads that read and hash components. Deployments get two, rollbacks
-/// one, and the others load components for waiting messages. Compilations have separate threads.
+/// The number of blocking threads that read and hash components. Deployments may use two of them,
+/// and rollbacks one. That leaves two to load components for waiting messages. Compilations have
+/// separate threads.
 const LOADING_THREADS: usize = 2 * MAX_CONCURRENT_DEPLOYS + 1;
 
 /// Number of tasks that a thread polls before it checks timers and I/O. With Tokio's default of 61,
@@ -221,8 +222,9 @@ fn build_runtime(threads: usize) -> Result<Runtime, ThreadError> {
         .thread_keep_alive(THREAD_LIFETIME)
         .event_interval(EVENT_INTERVAL)
         .thread_name(THREAD_NAME)
-        // These threads must not preempt a worker as soon as it has sent an answer. A busy host
-        // would then get answers one by one, and acknowledge them to brokers in small batches.
+        // Each answer from a worker process wakes one of these threads. Batch scheduling keeps that
+        // thread from preempting the worker. Otherwise a busy host would get answers one by one,
+        // and acknowledge messages to brokers in small batches.
         .on_thread_start(|| set_batch_scheduling(true))
         .enable_all()
         .build()

@@ -71,8 +71,9 @@ impl Sandbox {
     }
 
     /// Creates a handler, loads its component once, and [registers](Self::register) it. Compiles
-    /// the component unless the cache has it. If the memory for components is full, a cached
-    /// component is loaded at its first call. Dropping the future cancels the compilation.
+    /// the component unless the cache has it. If the maximum number of components is in memory
+    /// already, loading a cached component is left to its first call. Dropping the future cancels
+    /// the compilation.
     ///
     /// # Errors
     /// The file can't be read, isn't a component, or is incompatible with this host.
@@ -163,8 +164,9 @@ impl Sandbox {
         resources.workers.wait_for_last_calls().await;
     }
 
-    /// Ends the workers of [unloaded](LoadedHandler::unload) handlers that have no more calls, and
-    /// waits until they are gone. As long as they exist, they keep files open on the cache's disk.
+    /// Ends the workers that were replaced, for example by [`LoadedHandler::unload`], and have no
+    /// more calls. Waits until they are gone, because until then they keep files open on the
+    /// cache's disk.
     pub async fn end_unused_workers(&self) {
         self.shared.resources.workers.end_unused_workers().await;
     }

@@ -20,8 +20,8 @@ use crate::os;
 pub use pumphouse_contract::settings::{Limits, TenantLimits};
 
 const MIB: u64 = 1024 * 1024;
-/// The number of guest threads in addition to one per core. It equals the number of calls that one
-/// tenant may run concurrently by default.
+/// The number of guest threads in addition to one per core, if all tenants share the host's
+/// threads. It equals the number of calls that one tenant may run concurrently by default.
 ///
 /// Some work for guests can't be interrupted, such as filling or releasing memory. Even if all
 /// calls of one tenant do such work, other tenants' calls still get a thread, and the kernel shares
@@ -40,17 +40,18 @@ pub struct SandboxSettings {
     /// take the process down. In both cases, the compiler has a low priority once the host handles
     /// messages.
     pub compile_worker: Option<CompileWorker>,
-    /// Runs each tenant's handlers in a confined process of this program. With `None`, they run on
-    /// threads of this process, and only the engine separates them.
+    /// The program that runs each tenant's handlers, in a confined process. With `None`, they run
+    /// on threads of this process, and only the engine separates them.
     pub workers: Option<WorkerProgram>,
-    /// Refuses to run handlers except in `workers` that have seccomp.
+    /// Runs handlers only in worker processes that have confined themselves with seccomp.
     pub requires_seccomp: bool,
     /// Maximum number of components in memory. The others are loaded from the cache when a message
     /// arrives for them, and replace the least recently called ones. Without a cache, all stay in
     /// memory.
     pub max_loaded: usize,
-    /// The number of threads that run guests. The default is one for each core, plus four. A
-    /// separate worker process has at most one for each core.
+    /// The number of threads that run guests. Without `workers`, all tenants share them, and the
+    /// default is one for each core, plus four. With `workers`, it is the maximum for each worker
+    /// process, and the default is one for each core.
     pub guest_threads: Option<usize>,
     /// The machine's memory, in bytes. `None` asks the system. The memory budget is this, or the
     /// container's limit if that is lower.
@@ -60,9 +61,10 @@ pub struct SandboxSettings {
     pub max_open_files: Option<u64>,
     /// Maximum number of concurrent instances of all handlers. Further calls wait.
     pub max_instances: usize,
-    /// Maximum number of concurrent instances that include an interpreter. Handlers that are
-    /// composed of several components have another pool of this size, but of at most 256. Each of
-    /// the two pools is reserved when its first handler is deployed.
+    /// Maximum number of concurrent instances that include an interpreter. These instances have
+    /// their own pool. Handlers that are composed of several components have another pool, which
+    /// has this size too, but at most 256. Each of the two pools is reserved when its first handler
+    /// is deployed.
     pub max_heavy_instances: usize,
     /// How long an instance that is reused waits for its next message.
     pub idle_timeout: Duration,
@@ -75,15 +77,16 @@ pub struct SandboxSettings {
     pub http_ca_files: Vec<PathBuf>,
     /// The host's own addresses. Handlers can't connect to them, whatever their grants.
     pub admin_addresses: Vec<SocketAddr>,
-    /// The servers of the host's store. `grants.tcp` can't reach them.
+    /// The servers of the host's own database, the store. `grants.tcp` can't reach them.
     pub store_servers: Option<Arc<dyn StoreServers>>,
     /// Assumes the handlers' AWS roles. Without it, a handler with a role can't be called.
     pub sts: Option<Arc<dyn Sts>>,
     /// Gets the tokens of the handlers' Google service accounts. Without it, a handler with such an
     /// account can't be called.
     pub google_iam: Option<Arc<dyn GoogleIam>>,
-    /// Reads one of the host's environment variables. They name the proxy for handlers' requests,
-    /// and the servers that have the host's credentials.
+    /// Reads one of the host's environment variables. The variables name the proxy for handlers'
+    /// requests. They also name the servers that hand out the host's cloud credentials, which
+    /// handlers must not reach.
     pub read_variable: fn(&str) -> Option<String>,
 }
 
@@ -266,7 +269,7 @@ pub struct Grants {
     /// handler is loaded.
     pub aws_role: Option<AwsRole>,
     /// `grants.google_service_account`: the address of the account whose tokens the handler gets.
-    /// It can't change either.
+    /// It can't change while the handler is loaded.
     pub google_service_account: Option<String>,
     /// Why the handler must not be called with these grants, for example because one of its secrets
     /// can't be decrypted.

@@ -2,7 +2,7 @@
 //! commands from the supervisor, which is the sandbox's part of the host.
 //!
 //! **The host doesn't trust this crate**: a guest that escapes from the engine controls all of it.
-//! The host relies only on `process` and `confine`, which lock the process in before it has seen
+//! The host relies only on `process` and `confine`, which confine the process before it has seen
 //! anything of a tenant.
 //!
 //! To follow a call, read `server/call.rs` and `executor/call.rs`. Each module uses only those in

@@ -4,7 +4,8 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// Enforces `limits.memory` for an instance's whole life. All numbers are bytes.
 ///
-/// Only the instance's own task uses it. It is shared because open files outlive host calls.
+/// Only the instance's own task uses it. It still has atomic fields, because several owners refer
+/// to it, such as each temporary file.
 #[derive(Debug, Default)]
 pub(crate) struct InstanceMemory {
     max: u64,
@@ -66,9 +67,9 @@ impl InstanceMemory {
         self.used.fetch_sub(bytes, Relaxed);
     }
 
-    /// How much of an HTTP response the host may hold for the instance: the rest of the limit, but
-    /// at least half of the limit. A linear memory never shrinks, so much of the used memory may
-    /// really be free.
+    /// How much of an HTTP response may be buffered for the instance. With a limit of 100 MiB, that
+    /// is 70 MiB if 30 are used, but never less than 50. The minimum exists because a linear memory
+    /// never shrinks, so much of the memory that counts as used may really be free.
     pub(crate) fn max_response_bytes(&self) -> u64 {
         (self.max - self.used.load(Relaxed)).max(self.max / 2)
     }

@@ -29,7 +29,8 @@ const NICENESS: i32 = 2;
 /// A worker's limit on open files, for the tenant's connections, components and bundled files.
 const MAX_OPEN_FILES: u64 = 8_192;
 
-/// Gives a low-priority compiler a quarter of a processor that it shares with a busy thread.
+/// With this value, a low-priority compiler gets a quarter of a processor's time if it competes
+/// with one busy thread of normal priority.
 const COMPILER_NICENESS: i32 = 5;
 
 /// The stack of the compiler's helper threads. It is as large as a main thread's usually is, so
@@ -149,7 +150,8 @@ fn limit_compiler(args: CompilerArgs) -> io::Result<()> {
     if CAN_LIMIT_ADDRESS_SPACE {
         set_limit(Resource::As, args.max_memory, args.max_memory)?;
     }
-    // The soft limit sends a distinct signal, so the host knows which limit was exceeded.
+    // Set the soft limit below the hard one. It ends the process with `SIGXCPU` instead of
+    // `SIGKILL`, so the host knows which limit was exceeded.
     set_limit(Resource::Cpu, args.max_cpu_seconds, args.max_cpu_seconds.saturating_add(1))?;
     set_limit(Resource::Nofile, MAX_COMPILER_FILES, MAX_COMPILER_FILES)
 }

@@ -5,8 +5,9 @@ use std::time::{Duration, Instant};
 
 use rustix::time::{ClockId, clock_gettime};
 
-/// A stopwatch accepts an error of this size to save system calls. It reuses a reading that is
-/// younger than this, and counts a shorter wall-clock time as processor time.
+/// A stopwatch accepts an error of this size to save system calls. It reuses the thread's last
+/// reading of its processor time if that reading is younger than this. And if less than this has
+/// elapsed, it reports the elapsed time as the processor time.
 const MAX_ERROR: Duration = Duration::from_millis(1);
 
 thread_local! {
@@ -46,7 +47,7 @@ impl Stopwatch {
         if wall_time < MAX_ERROR {
             return wall_time;
         }
-        // In a longer time, the thread may have been preempted, so ask the kernel.
+        // The thread may have been preempted for a noticeable part of this time, so ask the kernel.
         self.elapsed_exact()
     }
 

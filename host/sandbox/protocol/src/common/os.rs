@@ -7,7 +7,7 @@ use std::thread::{self, JoinHandle};
 pub const OPEN_FILES: &str = if cfg!(target_os = "linux") { "/proc/self/fd" } else { "/dev/fd" };
 
 /// The nice value of background work, which then gets about a tenth of the normal share of a busy
-/// processor. With the lowest possible priority, starting a host on a busy machine would take
+/// processor. The priority is no lower, because starting a host on a busy machine would then take
 /// minutes.
 const LOW_PRIORITY: i32 = 10;
 
@@ -40,7 +40,7 @@ pub fn lower_thread_priority() {
 /// waits for a free processor instead of interrupting another thread. New threads and child
 /// processes inherit the policy.
 ///
-/// Does nothing if the operator has chosen another policy than this or the default.
+/// Does nothing if the operator has chosen a policy that is neither `SCHED_BATCH` nor the default.
 #[cfg(target_os = "linux")]
 #[expect(unsafe_code, reason = "no safe function sets the scheduling policy")]
 pub fn set_batch_scheduling(is_on: bool) {

@@ -1,5 +1,5 @@
-//! Caches the Google tokens that a handler has asked for. Both the supervisor and the worker have
-//! such a cache.
+//! Caches the Google tokens that a handler has asked for. The host has such a cache, and so does
+//! the worker process that runs the handler.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -9,8 +9,9 @@ use pumphouse_contract::ports::{GoogleToken, GoogleTokenKind};
 /// The cache's capacity. It is small, because a worker searches each log line for all cached
 /// tokens, to mask them.
 const MAX_TOKENS: usize = 64;
-/// A token must be valid for longer than this to be returned. Google's libraries ask again up to
-/// five minutes before the expiry, and must then get a new token.
+/// The cache returns a token only if it stays valid for longer than this. Google's libraries ask
+/// for a new token up to five minutes before the old one expires, and must not get the old one
+/// again.
 const MIN_LIFETIME: Duration = Duration::from_mins(6);
 
 /// The tokens of one service account, with the most recently used first. A token stays after it was

@@ -12,18 +12,23 @@ use std::time::{Duration, Instant};
 use crate::abort::AbortSignal;
 
 /// While the usage is below this percentage of the capacity, a tenant above its share may start
-/// more work. The shares divide what the host's own process and files leave of this percentage.
+/// more work.
+///
+/// It also decides the shares. For example, if the capacity is 1,000 MiB, and the host's own
+/// process and the files in memory use 100, the tenants' shares add up to 600.
 const START_PERCENT: u64 = 70;
 /// Running work may grow until the usage reaches this percentage. Beyond it, work is aborted.
 const FULL_PERCENT: u64 = 80;
 /// If the measured memory gets beyond this percentage, a process is killed. The rest is for the
 /// kernel, for mapped code, and for growth between two measurements.
 const KILL_PERCENT: u64 = 85;
-/// The shares add up to at least this percentage, however large the host's own process is. The host
-/// may be large because of the messages that it holds, and only calls can get rid of those.
+/// The shares add up to at least this percentage, however large the host's own process is. That
+/// process may be large because it holds many messages. It shrinks only if calls handle them, so
+/// some calls must always get memory.
 const MIN_SHARES_PERCENT: u64 = 5;
-/// Files in memory may use this percentage of the capacity. One tenant gets at most half of what
-/// the other tenants' files leave of it.
+/// Files in memory may use this percentage of the capacity. One tenant's files may use at most half
+/// of the room that other tenants haven't taken. For example, if the limit is 500 MiB and the
+/// others have 100, it may have 200.
 const MAX_FILES_PERCENT: u64 = 50;
 
 /// The memory that a worker needs without any instance.
@@ -38,7 +43,8 @@ pub(super) type ReservationId = u64;
 pub(super) struct Entry {
     pub(super) tenant: usize,
     pub(super) bytes: u64,
-    /// The part of `bytes` that is in the host's own process now.
+    /// The part of `bytes` that the host's own process holds now, such as a call's outgoing
+    /// messages.
     pub(super) in_host: u64,
     /// Makes the owner free the memory. `None` if there is no work to abort, as for an idle
     /// instance or an upload.
@@ -108,8 +114,9 @@ impl Accounts {
     /// tenant, even if memory is full. The tenants above their share must then make room, see
     /// [`Self::who_must_pay`].
     pub(super) fn admits(&self, request: Request) -> bool {
-        // A version's first instance may use the room that is kept for growth. So one busy handler
-        // can't keep the tenant's others from running, or from being rolled back.
+        // A version's first instance may also use the memory between the two limits, which is
+        // otherwise kept for running work to grow into. So one busy handler can't keep the tenant's
+        // other handlers from running, or from being rolled back.
         let limit = if request.instances == 0 { FULL_PERCENT } else { START_PERCENT };
         let earlier = || self.waiting.values().filter(|it| self.rank(**it) < self.rank(request));
 
@@ -177,9 +184,10 @@ impl Accounts {
 
     /// Chooses the tenant's work to abort, or returns `None` if there is none.
     ///
-    /// Takes the youngest work, because that has done the least. Spares work that is much smaller
-    /// than the largest, because aborting it would hardly help. A call that repeats an aborted one
-    /// is chosen last. Otherwise a large call among small ones would be aborted every time.
+    /// Takes the youngest work, because that loses the least progress. Spares work that is much
+    /// smaller than the largest, because aborting it would hardly help. These rules alone would
+    /// choose a large call among small ones each time that it is repeated, so it would never
+    /// finish. A call that repeats an aborted one is therefore chosen last.
     pub(super) fn choose_victim(&self, tenant: usize) -> Option<AbortSignal> {
         let choose = |is_repeat: bool| {
             let candidates = || {
@@ -242,8 +250,8 @@ impl Accounts {
     /// happen now.
     ///
     /// A busy worker needs a moment to free the memory of aborted calls and dropped instances. So
-    /// the measured memory may exceed the limit by their size, up to a tenth of the capacity. The
-    /// result is then zero.
+    /// the measured memory may exceed the limit by the amount that is about to be freed, but by no
+    /// more than a tenth of the capacity. While it does, the result is `Some(0)`.
     pub(super) fn headroom(&self) -> Option<u64> {
         let (measured, limit) = (self.measured + self.files, self.percent(KILL_PERCENT));
         limit.checked_sub(measured).or_else(|| {
@@ -377,8 +385,8 @@ impl Accounts {
         }
     }
 
-    /// Records a measurement. `host` is the memory of the host's process, and `processes` has that
-    /// of each tenant's workers and compilers.
+    /// Records a measurement. `host` is the memory of the host's process, and `processes` maps each
+    /// tenant to the memory of its workers and compilers.
     pub(super) fn set_measured(&mut self, host: u64, processes: &HashMap<usize, u64>) {
         self.recently_ended.retain(|(time, _)| time.elapsed() < MAX_FREEING_TIME);
         let for_tenants: u64 = self.tenants.values().map(|account| account.in_host).sum();

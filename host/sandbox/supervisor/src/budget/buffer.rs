@@ -10,8 +10,8 @@ use super::tenant::{Reservation, TenantBudget};
 use crate::abort::AbortSignal;
 
 /// The data exists about three times while it is passed on. An outgoing message is encoded once for
-/// its broker, and once for the database's record that the call's message was handled. Rows are
-/// converted, and then encoded for the worker.
+/// its broker. It is encoded again for the database, which stores it with the record that the
+/// call's message was handled. Rows are converted, and then encoded for the worker.
 const COPIES: u64 = 3;
 /// Smaller buffers aren't counted, because each instance reserves a margin that covers them. So
 /// most calls never take the lock of the shared accounts here.

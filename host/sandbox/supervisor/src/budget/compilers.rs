@@ -1,5 +1,6 @@
 //! Makes compilers wait until the host has memory for them. Unlike a call, a compiler doesn't ask
-//! before it grows, so each measurement raises its reservation to its real size.
+//! before it uses more memory. So the host measures each compiler's process regularly, and raises
+//! its reservation to the measured size.
 
 use std::sync::Arc;
 
@@ -24,7 +25,7 @@ impl TenantBudget {
         let mut wait = None;
         while !self.may_join_compilers(expected) {
             wait.get_or_insert_with(|| self.register_wait(Shortage::Memory));
-            // The next measurement wakes this at the latest.
+            // A missed notification is harmless, because each periodic measurement sends another.
             self.shared.changed.notified().await;
         }
         drop(wait);

@@ -2,7 +2,8 @@
 //!
 //! Reserving `limits.memory` for each instance would allow only a few calls, although most need a
 //! small part of it. So an instance reserves what recent calls have needed. That size is its
-//! *allowance*, and its worker must ask before the instance grows beyond it.
+//! *allowance*, and the worker process that runs it must ask the host before the instance grows
+//! beyond it.
 //!
 //! If memory runs short, a call may be aborted and then repeated. The repeat reserves at least what
 //! the aborted call had asked for.
@@ -18,12 +19,14 @@ use super::buffer::CallBuffer;
 use super::tenant::{Reservation, TenantBudget};
 use crate::abort::AbortSignal;
 
-/// Each call moves the average of recent calls an eighth of the way to its own size.
+/// The size of recent calls is a moving average, in which the newest call has a weight of one
+/// eighth.
 const AVERAGE_DIVISOR: u64 = 8;
-/// Lets a call be a little larger than expected without asking.
+/// Added to each estimate, so that a call that is a little larger than expected needn't ask for
+/// more.
 const MARGIN: u64 = 1 << 20;
-/// A call that asks for more memory gets an extra sixteenth of its size, so that a large call asks
-/// less often.
+/// A call that asks for more memory gets a sixteenth more than it needs, for example 68 MiB for 64.
+/// So a large call asks less often.
 const GROWTH_DIVISOR: u64 = 16;
 /// Instances share the pages of their initial memory until they change them. We assume that an
 /// instance changes an eighth. If it changes more, the next measurement of its worker shows that.
@@ -102,8 +105,8 @@ impl VersionBudget {
         has_waited
     }
 
-    /// Estimates the next call's need from recent calls. The instance gets at least `min_size`,
-    /// unless that exceeds its limit or the whole reservation would exceed `max_bytes`.
+    /// Estimates the next call's need from recent calls. The instance's size is raised to
+    /// `min_size`. It is then capped at `limits.memory`, and the whole reservation at `max_bytes`.
     fn need(&self, min_size: u64, max_bytes: u64) -> Need {
         let recent = *self.recent.lock();
         let instance = recent.instance.max(min_size).min(self.limit);
@@ -262,7 +265,8 @@ mod tests {
         let outbox = instance.begin_call(&AbortSignal::for_call());
         instance.grow_to(48 * MIB).await;
 
-        // The instance was granted 52 MiB, and shares 14 of its initial 16 with other instances.
+        // The instance was granted 52 MiB: 48, a sixteenth more, and the margin of 1. It shares 14
+        // of its initial 16 MiB with other instances, so those aren't reserved.
         for (claimed, expected) in [(u64::MAX, 52 - 14), (48 * MIB, 49 - 14)] {
             instance.record_call(claimed, &outbox);
             assert!(instance.try_keep());

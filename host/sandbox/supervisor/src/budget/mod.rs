@@ -2,9 +2,9 @@
 //! docs/adr/0111.
 //!
 //! Everything that uses memory for a tenant has a `Reservation`: an `instance`, one of the
-//! `compilers`, or a `buffer` in the host. The module `accounts` has the rules, `tenant` does the
-//! waiting, and `shared` aborts work if memory is full. `shortage` waits for threads and open
-//! files. If the measured memory gets too high anyway, `workers/reclaim.rs` ends processes.
+//! `compilers`, or a `buffer` in the host. The module `accounts` has the rules, `tenant` makes work
+//! wait for memory, and `shared` aborts work if memory is full. `shortage` waits for threads and
+//! open files. If the measured memory gets too high anyway, `workers/reclaim.rs` ends processes.
 
 mod accounts;
 mod buffer;

@@ -24,7 +24,7 @@ const ABORT_REMEMBERED_FOR: Duration = Duration::from_secs(10);
 
 /// A pool that keeps instances between their calls. The budget drops those first if memory is full.
 pub(crate) trait IdleInstances: Send + Sync {
-    /// Drops an idle instance of this tenant, or one of any tenant that has been idle for a while.
+    /// Drops one idle instance. It either belongs to this tenant, or has been idle for a while.
     /// Returns whether there was one.
     fn drop_one(&self, tenant: usize) -> bool;
 }
@@ -89,9 +89,9 @@ impl Budget {
         self.last_id.fetch_add(1, Relaxed)
     }
 
-    /// Measures the host and the compilers, and aborts work if memory is full. `workers` has the
-    /// measured bytes by tenant. Returns how much more may be used before a process must be killed,
-    /// or `None` if one must be killed now.
+    /// Measures the host and the compilers, and aborts work if memory is full. `workers` maps each
+    /// tenant to the measured bytes of its worker processes. Returns how much more may be used
+    /// before a process must be killed, or `None` if one must be killed now.
     pub(crate) fn measure(&self, workers: HashMap<usize, u64>) -> Option<u64> {
         // Reading fails if the host has run out of open files. The last values then stay.
         if let Some(host) = ProcessId(std::process::id()).memory() {
@@ -134,8 +134,8 @@ impl Budget {
         pools.iter().filter_map(Weak::upgrade).any(|pool| pool.drop_one(tenant))
     }
 
-    /// Aborts one call or compiler of the tenant. Returns false if the tenant must still free
-    /// memory, but has no work to abort.
+    /// Aborts one call or compiler of the tenant, if the tenant must still free memory. Returns
+    /// false only if it must, but has no work to abort.
     fn abort(&self, tenant: usize, asker: Option<usize>) -> bool {
         let accounts = self.accounts.lock();
         // Another thread may have made room meanwhile.

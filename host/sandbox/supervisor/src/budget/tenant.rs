@@ -19,8 +19,8 @@ use crate::abort::AbortSignal;
 /// The time between two log lines about a tenant's waits.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// How long a tenant within its share waits for aborted work to free its memory. It is short,
-/// because a call's deadline runs during this wait, and another tenant's growth may have caused the
-/// aborts.
+/// because the waiting call's deadline keeps running, and the tenant may not be to blame for the
+/// shortage.
 const MAX_WAIT_FOR_ABORTS: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
@@ -162,8 +162,8 @@ impl Reservation {
 
     /// Waits briefly until the work that was aborted to make room has ended. Cancel-safe.
     ///
-    /// A tenant above its share waits longer. If it used the memory too early, the host could reach
-    /// its hard limit, and would kill this tenant's worker.
+    /// A tenant above its share waits longer. If it used the memory before the aborted work has
+    /// freed it, the host could reach its hard limit, and would kill this tenant's worker.
     pub(super) async fn wait_until_usable(&self) {
         let shared = &self.budget.shared;
         let wait = async {

@@ -15,8 +15,8 @@ use crate::os::is_in_memory;
 
 /// `ST_NOEXEC`, the flag of a file system whose files can't be mapped as code.
 const LINUX_NOEXEC: u64 = 8;
-/// The most that one write accepts. Its bytes count towards the tenant's memory only after they
-/// were written, so one write must not overshoot the limit by much.
+/// The most that one write accepts. For a file in memory, the tenant's limit is checked only after
+/// each write, so a large write could exceed it by far.
 const MAX_WRITE_BYTES: usize = 1024 * 1024;
 
 /// A file that has no name, so only its descriptor leads to it.

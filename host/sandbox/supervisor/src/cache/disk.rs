@@ -6,6 +6,8 @@
 //!
 //! When the operator resets or removes a tenant, all its artifacts become invalid. This is called
 //! an *erasure*, and each erasure has an id.
+//!
+//! A handler *pins* the artifact that it uses, so that the cache doesn't remove it to make room.
 
 use std::collections::{BTreeSet, HashMap};
 use std::fs::{self, File};
@@ -32,10 +34,11 @@ const MAX_ARTIFACT_BYTES: u64 = 1024 * 1024 * 1024;
 const MAX_MANIFEST_BYTES: u64 = 64 * 1024;
 /// Maximum total size of the artifacts that no handler uses. See [`DiskCache::prune`].
 const MAX_UNUSED_BYTES: u64 = 4 * 1024 * 1024 * 1024;
-/// If the cache is on tmpfs, unused artifacts may instead take a twentieth of the host's memory.
+/// If the cache is on tmpfs, the limit for unused artifacts is a twentieth of the host's memory
+/// instead.
 const UNUSED_MEMORY_DIVISOR: u64 = 20;
-/// Maximum number of entries in a manifest's list `compatible`. The oldest is dropped, so the
-/// component must be checked again for those settings.
+/// Maximum number of entries in a manifest's list `compatible`. Beyond it, the oldest entry is
+/// dropped, and the component must be checked again if a handler has that entry's settings.
 const MAX_RESULTS: usize = 32;
 
 /// Identifies a component's artifact. `namespace` names the tenant. Tenants don't share artifacts,
@@ -61,8 +64,8 @@ pub(crate) struct DiskCache {
 #[derive(Default)]
 struct IndexEntry {
     size: u64,
-    /// When the artifact was stored, or was last seen pinned. `None` if it was pinned but isn't
-    /// stored yet.
+    /// When the artifact was stored, or when the cache last found it pinned. `None` if it was
+    /// pinned but isn't stored yet.
     used_at: Option<SystemTime>,
     pin: ArtifactPin,
 }
@@ -74,14 +77,14 @@ pub(crate) struct ArtifactPin(Arc<()>);
 /// The metadata of an artifact, stored next to it.
 #[derive(Serialize, Deserialize)]
 struct Manifest {
-    /// The name of the artifact's files, without the suffix. It shows if somebody has renamed the
-    /// files to pass them off as another component's.
+    /// The name of the artifact's files, without the suffix. If it differs from their real name,
+    /// somebody has renamed the files to pass them off as another component's.
     key: String,
     /// SHA-256 of the artifact.
     digest: String,
     size: u64,
-    /// Digests of the handler settings that the component is compatible with, oldest first. With
-    /// them, the next start needn't load the component to find out.
+    /// Digests of the handler settings that the component is compatible with, oldest first. After a
+    /// restart, the host needn't load the component to check those settings again.
     compatible: Vec<String>,
 }
 
@@ -349,8 +352,9 @@ impl Manifest {
     }
 }
 
-/// Lists the artifacts in the folder, and removes unfinished files. Another host that is storing an
-/// artifact right now may lose it, and stores it again at its next start.
+/// Lists the artifacts in the folder, and removes unfinished files. If another host shares the
+/// folder and is writing such a file right now, that host loses the artifact, and stores it again
+/// at its next start.
 fn build_index(folder: &Path) -> io::Result<HashMap<String, IndexEntry>> {
     let mut index = HashMap::new();
     for file in fs::read_dir(folder)? {

@@ -255,8 +255,8 @@ fn an_erasure_removes_only_the_tenants_earlier_files() {
 
     // A compilation that began before the erasure finishes now, and must not be stored.
     assert!(!fixture.cache.insert(keys[0], &b"old code"[..]));
-    // A host that hasn't heard of the erasure yet does store such code. But the tenant's new key
-    // must not find it.
+    // A host that hasn't heard of the erasure yet does store such code. But a lookup with the
+    // tenant's key from after the erasure must not find that code.
     assert!(fixture.reopen().insert(keys[0], &b"old code"[..]));
     let new = artifact_key(&fixture.cache.namespace("acme"), "1");
     assert_eq!(fixture.get(&new), None);

@@ -9,9 +9,9 @@ use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use pumphouse_protocol::common::as_nanos;
 
-/// An eviction has to sort all entries, so it frees an extra 1/256 of the capacity to happen less
-/// often. Freeing more would delay new components, whose code can't be mapped into memory while
-/// that of others is being unmapped.
+/// An eviction has to sort all entries. To make evictions rarer, each frees an extra 1/256 of the
+/// capacity, such as 8 of 2,048 entries. Freeing more would delay new components, because their
+/// code can't be mapped into memory while the evicted code is being unmapped.
 const EVICTION_DIVISOR: usize = 256;
 
 /// Evicts the least recently used values. Callers own their entries, so reading one needs no lock.
@@ -75,7 +75,7 @@ impl<T> MemoryCache<T> {
         let mut live: Vec<_> = entries.iter().filter_map(Weak::upgrade).collect();
         let mut evicted = Vec::new();
         if live.len() > capacity {
-            // With cached keys, because calls change `last_used` during the sort.
+            // Read each key only once, because calls change `last_used` during the sort.
             live.sort_by_cached_key(|entry| Reverse(entry.last_used.load(Relaxed)));
             let keep = capacity - capacity / EVICTION_DIVISOR;
             evicted.extend(live.extract_if(keep.., |entry| entry.is_evictable.load(Relaxed)));

@@ -34,8 +34,8 @@ use process::Compilation;
 use queue::{JobInfo, MAX_RUNNING_PER_TENANT, RoundRobin};
 
 const THREAD_NAME: &str = "pumphouse-compile";
-/// The number of concurrent compilations. It is one more than a single tenant may run, and no
-/// higher, because each compiler may use gigabytes of memory.
+/// The number of concurrent compilations. It is one more than a single tenant may run, so that no
+/// tenant can take all threads. It is no higher, because each compiler may use gigabytes of memory.
 const THREADS: usize = MAX_RUNNING_PER_TENANT + 1;
 
 /// Limits a tenant's waiting jobs. Each needs a few hundred bytes.
@@ -45,8 +45,8 @@ const BASE_MEMORY: u64 = 16 << 20;
 /// The further memory that a compiler is expected to need for each byte of the component.
 const MEMORY_PER_BYTE: u64 = 16;
 
-/// Limits an artifact's size relative to its component. The usual ratio is three, or ten for small
-/// components.
+/// Limits an artifact's size relative to its component. An artifact is usually three times as large
+/// as its component, or ten times if the component is small.
 const MAX_ARTIFACT_RATIO: u64 = 32;
 /// Artifacts up to this size are accepted whatever their ratio is.
 const SMALL_ARTIFACT_BYTES: u64 = 4 << 20;
@@ -100,8 +100,8 @@ struct Job {
     key: Arc<str>,
     /// Cancelled at the shutdown, and when the caller stops waiting.
     cancel: CancellationToken,
-    /// Whether the cache already had an artifact of the component when the job was queued. The
-    /// caller couldn't use that one, so the job must not return it.
+    /// Whether the cache already had an artifact of the component when the job was queued. A caller
+    /// compiles only if it can't use the cached artifact, so the job must then compile a new one.
     replaces_artifact: bool,
     reply: oneshot::Sender<Result<CompileOutput, ComponentError>>,
 }
@@ -115,7 +115,7 @@ pub(crate) struct CompileOutput {
 
 /// What an inspection has found.
 pub(crate) struct Inspection {
-    /// The supervisor's own digest of the whole file.
+    /// The digest of the whole file. The host computes it itself, so the compiler can't forge it.
     pub(crate) digest: String,
     pub(crate) summary: Summary,
     /// `None` if the component has no bundled files.
@@ -240,7 +240,7 @@ impl Compiler {
         self.0.queue.lock().is_running(key)
     }
 
-    /// Starts all further workers at low priority, because the host now handles messages.
+    /// Starts all further compilers at low priority, because the host now handles messages.
     pub(crate) fn lower_priority(&self) {
         // Every call gets here, and reading is cheaper than writing.
         if !self.0.is_low_priority.load(Relaxed) {
@@ -292,15 +292,18 @@ impl Shared {
         let expected = size * MEMORY_PER_BYTE;
         let result = self.compile_within_budget(job, self.worker.as_ref(), size, expected).await;
 
-        // If the compiler ran out of memory, try again on one thread, which needs less than
-        // several. Otherwise the number of cores would decide whether a host accepts a component.
+        // If the compiler ran out of memory, try again on one thread, which needs less memory than
+        // several threads. Otherwise the number of cores would decide whether a host accepts a
+        // component.
         let had_threads = self.worker.as_ref().is_some_and(|worker| worker.threads > 1);
         let expected = match result {
             Err(ComponentError::Compiler(CompilerFailure::MemoryLimit(_))) if had_threads => {
                 expected
             }
-            // The host ran short of memory. A second try also helps if most of that memory belonged
-            // to other work. The higher estimate lets fewer compilers run next to this one.
+            // The host ran short of memory and killed the compiler. Try again if it had several
+            // threads, or if it had less than half of the host's memory, because other work may
+            // then have caused the shortage. The higher estimate lets fewer compilers run next to
+            // this one.
             Err(ComponentError::Compiler(CompilerFailure::HostMemory(used)))
                 if had_threads || used < job.budget.shared.capacity / 2 =>
             {

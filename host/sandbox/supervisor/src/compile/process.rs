@@ -1,4 +1,5 @@
-//! Runs a compiler for one component, in a process or on a thread.
+//! Runs a compiler for one component, in a process or on a thread. Such a process is also called a
+//! worker.
 
 use std::future::ready;
 use std::io::{self, BufRead as _, BufReader, Read, Write};
@@ -144,8 +145,9 @@ pub(super) async fn compile_in_process(
         Some(Ok(Err(error))) if !has_closed_pipe(&error) => Err(explain_output(&error)),
         Some(Ok(Ok(verdict))) => verdict.map_err(ComponentError::from),
         Some(Ok(Err(error))) => {
-            // The compiler has closed its pipe without an answer. Kill it, because nothing measures
-            // its memory any more. If it has already exited, its exit status stays.
+            // The compiler has closed its pipe without an answer. Kill it in case it still runs,
+            // because nothing measures its memory any more. If it has already exited, this doesn't
+            // change its exit status.
             let _ = child.start_kill();
             let (status, stderr) = wait_for_exit(&mut child).await;
             Err(ComponentError::Compiler(match compilation.permit.size_when_killed() {

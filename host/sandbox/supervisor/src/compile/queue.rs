@@ -5,7 +5,8 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-/// Two, so that a tenant's slow component doesn't delay its other ones.
+/// A tenant may run two jobs, so that one slow component doesn't delay the tenant's other
+/// components.
 pub(super) const MAX_RUNNING_PER_TENANT: usize = 2;
 
 /// Decides when a job may start.
@@ -39,7 +40,7 @@ pub(crate) struct RoundRobin<T> {
     order: VecDeque<Arc<str>>,
     /// The running jobs and their tenants.
     running: Vec<(Arc<str>, JobInfo)>,
-    /// Whether the last job started before its tenant's turn.
+    /// Whether the last job had priority, and skipped the tenant whose turn it was.
     has_skipped_tenant: bool,
 }
 

@@ -77,9 +77,10 @@ impl VersionContext {
         }
         slot.instance = kept;
         if finished.report.result.as_ref().is_err_and(|fault| fault.kind.is_host_fault()) {
-            // A call that the host has failed says nothing about the memory that the next one
-            // needs, so it isn't recorded. Its instance may have cached an outage's error, so the
-            // slot is dropped instead of being reused.
+            // A call that has failed through the host's fault says nothing about the memory that
+            // the next one needs, so it isn't recorded. The slot is dropped instead of being
+            // reused, because its instance may remember an error that it got during an outage of
+            // Google's tokens.
             return finished;
         }
 
@@ -96,8 +97,8 @@ impl VersionContext {
         finished
     }
 
-    /// Starts one instance without a message, to check the version. That has the limits and grants
-    /// of a normal call, and uses its tenant's share of the host.
+    /// Starts one instance without a message, to check the version. The start has the limits and
+    /// grants of a normal call, and uses its tenant's share of the host.
     async fn start_instance(&self, purpose: Purpose) -> Result<(), Fault> {
         let loaded = self.component.get().await?;
         let (slot, _) = self.instances.acquire_new(0).await;
@@ -110,10 +111,10 @@ impl VersionContext {
 }
 
 /// Turns a failure or a deferral into a fault of the host, because the call ran while Google's
-/// tokens were unavailable. Such a fault doesn't lead to the message's rejection.
+/// tokens were unavailable. Such a fault doesn't count towards `max_deliveries`.
 ///
-/// A message that is really bad can't be retried in a tight loop, because the subscription receives
-/// nothing during the outage.
+/// This also excuses a message that would have failed anyway. That message still isn't retried in a
+/// tight loop, because the subscription receives nothing during the outage.
 fn blame_outage(result: &mut Result<Vec<Outcome>, Fault>, outage: &str) {
     if let Err(fault) = result {
         fault.kind = FaultKind::Host;
@@ -146,9 +147,9 @@ pub(super) async fn check_start(
 /// A waiting or running call. It counts towards its tenant's unfinished calls until it is dropped.
 pub(super) struct Call {
     version: Arc<VersionContext>,
-    /// When the call was created, moved forward by the time that it waited for memory and
-    /// connections. A long wait since this time throttles the tenant, and only waits for a
-    /// processor should do that.
+    /// The start of the call's wait. If that wait is long, the host concludes that the tenant has
+    /// too many calls for its processors, and lets it have fewer. Waiting for memory or connections
+    /// shows no such thing, so this time is moved forward by those waits.
     created: Instant,
     /// If this call repeats an aborted one, the number of bytes that the aborted call had reserved.
     aborted_at_size: Option<u64>,
@@ -200,7 +201,8 @@ impl Call {
         let (mut slot, waited_for_memory) = instances.acquire(min_size).await;
         self.created += waited_for_memory;
 
-        // While the call waited, the component may have been evicted, or its tenant reset.
+        // While the call waited, the component may have been evicted from memory. Or the operator
+        // may have reset the tenant, which invalidates its compiled code.
         let mut loaded = component.get_loaded();
         let component = loop {
             if let Some(loaded) = loaded
@@ -231,9 +233,9 @@ impl Call {
             InstancePolicy::Reused => Purpose::HandleAndKeep,
         };
         let is_repeat = self.aborted_at_size.is_some();
-        // Before a new instance starts, wait briefly for one that becomes idle. This wait isn't in
-        // `reserve`, because a shutdown interrupts that and returns the message to its broker,
-        // which counts the delivery.
+        // Before a new instance starts, wait briefly for one that becomes idle. This wait could be
+        // in `reserve`. But a shutdown interrupts `reserve` and returns the message to its broker,
+        // so the message would use up a delivery without a call.
         if purpose == Purpose::HandleAndKeep {
             // A repeated call keeps its slot, which has the memory that it needs.
             if batch.first().may_start_late && !is_repeat {

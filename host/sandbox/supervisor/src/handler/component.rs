@@ -63,7 +63,8 @@ pub(super) struct HandlerContext {
     pub(super) final_namespace: OnceLock<Namespace>,
 }
 
-/// Names a tenant in the disk cache. Each reset or erasure gives it a new one.
+/// Names a tenant in the disk cache. Each reset or erasure gives the tenant a new namespace, and
+/// raises its `generation`.
 #[derive(Debug, Clone)]
 pub(super) struct Namespace {
     name: String,
@@ -294,7 +295,7 @@ impl LazyComponent {
         let ComponentFile { path, digest, code_digest, interpreter, .. } = &self.file;
         let (tenant, namespace) = (&owner.tenant, self.location.lock().namespace.name.clone());
         // After a reload of the configuration, the handler that this one replaces may be compiling
-        // the same component. It then logs the progress, so this one doesn't.
+        // the same component. The old handler then logs the progress, so this one doesn't.
         let is_logged = resources.compiler.is_compiling(&self.key());
         let series = self.handler.series();
         let request = CompileRequest {

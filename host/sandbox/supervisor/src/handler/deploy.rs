@@ -33,13 +33,15 @@ const MEMORY_DIVISOR: u64 = 4;
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Priority {
     Background,
-    /// For a rollback, which reads its file at normal priority and doesn't wait behind deployments.
+    /// For a rollback. Its file is read at the normal thread priority even if it is large, and
+    /// doesn't wait behind deployments.
     Urgent,
 }
 
 /// The result of looking for a component in the disk cache.
 enum Cached {
-    /// An artifact that is known to be compatible. The first call loads it.
+    /// The cache has an artifact that is known to be compatible. Loading it is left to the
+    /// handler's first call.
     Compatible,
     Artifact(UnnamedFile),
     Nothing,
@@ -118,9 +120,10 @@ pub(super) async fn file_digest(
 
 /// Runs `work`, which reads a file, on one of the sandbox's blocking threads.
 ///
-/// A read first waits for a permit of its tenant, and only then for one of the host. So however
-/// many reads a tenant requests, only a few are ahead of another tenant's. A rollback skips both
-/// queues, as long as its tenant has time left in its rollback budget.
+/// A read first waits for a permit of its tenant's semaphore, and only then for a permit of the
+/// semaphore that all tenants share. So however many reads a tenant requests, only a few are ahead
+/// of another tenant's. A rollback skips both queues, unless its tenant has used up the time that
+/// it may spend on such urgent reads.
 async fn read_in_turn<T: Send + 'static>(
     handler: &HandlerContext,
     path: &Path,
@@ -205,9 +208,10 @@ fn inspect(
     };
     let component = LazyComponent::new(handler, file, pool);
 
-    // Loading now is safer, because by the first call the cache may have lost the artifact and the
-    // file may have changed. But if the memory cache is full and the component is known to be
-    // compatible, leave the loading to that call.
+    // The artifact is normally loaded now, and not at the first call. By then, the disk cache may
+    // have lost it, and the file may have changed, so that it can't be compiled again. But if the
+    // memory cache is full and the component is known to be compatible, leave the loading to that
+    // call.
     if resources.memory_cache.is_full()
         && let Some(cache) = &resources.disk_cache
         && cache.is_compatible(&component.key(), &settings_digest(&component))

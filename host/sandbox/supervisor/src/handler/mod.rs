@@ -156,8 +156,9 @@ impl LoadedHandler {
         deploy::from_file(&self.context, file, Priority::Urgent).await.map(PreparedVersion)
     }
 
-    /// Prepares a version of the handler that this one replaces, as after a reload of the
-    /// configuration. Its component is linked again, for this handler's limits.
+    /// Takes over a version from the previous `LoadedHandler`, which this one replaces after a
+    /// reload of the configuration. The version's component is linked again, for this handler's
+    /// limits.
     ///
     /// # Errors
     /// The component doesn't fit the limits, or can't be loaded any more.
@@ -184,9 +185,9 @@ impl LoadedHandler {
         self.start_instance(version, grants, purpose).await
     }
 
-    /// Like [`Self::check_start`], for a version that was accepted earlier. It doesn't check for
-    /// batches, because the version may be older than its subscription's `batch`, as after a
-    /// rollback. Each message can still get a separate call.
+    /// Like [`Self::check_start`], for a version that was accepted earlier. It doesn't check that
+    /// the version takes batches. After a rollback, for example, the version may be from before its
+    /// subscription got the setting `batch`. Each message can then still get a separate call.
     ///
     /// # Errors
     /// Secrets or keys are missing, or the instance doesn't start.
@@ -225,8 +226,8 @@ impl LoadedHandler {
         }
     }
 
-    /// Like [`Self::prepare`], but runs none of the component's code. Use it for a version that
-    /// another host has just started.
+    /// Like [`Self::prepare`], but runs none of the component's code. Use it if another host has
+    /// just checked that the version starts.
     ///
     /// # Errors
     /// See [`ComponentError::is_permanent`] for who is to blame.
@@ -264,8 +265,8 @@ impl LoadedHandler {
     /// changed.
     ///
     /// # Errors
-    /// Another handler prepared the version, or the host can't provide the grants. Nothing has
-    /// changed then.
+    /// Another handler prepared the version, or the host can't provide the grants. After an error,
+    /// nothing has changed.
     pub fn switch(
         &self,
         version: Option<PreparedVersion>,
@@ -315,7 +316,8 @@ impl LoadedHandler {
     fn log_new_code(&self, old: Option<&LoadedVersion>, new: &LoadedVersion) {
         let (handler, to) = (self.name(), short_digest(new.digest()));
         match old {
-            // The handler that has replaced this one logs its own version.
+            // An unloaded handler logs nothing, because the handler that has replaced it logs its
+            // own version.
             _ if self.is_unloaded() => {}
             Some(old) => {
                 tracing::info!(handler, from = short_digest(old.digest()), to, "handler replaced");
@@ -324,8 +326,8 @@ impl LoadedHandler {
         }
     }
 
-    /// Gives a share of the later messages to this version, instead of any earlier canary. It has
-    /// the limits and grants of the current version.
+    /// Makes this version the canary, which gets `percent` of the later messages. It replaces any
+    /// earlier canary, and has the limits and grants of the current version.
     ///
     /// # Errors
     /// Another handler prepared the version, or the host can't provide the grants.
@@ -423,7 +425,8 @@ impl LoadedHandler {
         !self.is_blocked() && self.missing_credentials().is_none()
     }
 
-    /// Whether its grants allow no call. See [`Grants::blocked_by`].
+    /// Whether a problem with its grants, such as a secret that can't be decrypted, forbids all
+    /// calls. See [`Grants::blocked_by`].
     fn is_blocked(&self) -> bool {
         self.grants.lock().spec.grants.blocked_by.is_some()
     }
@@ -452,9 +455,9 @@ impl LoadedHandler {
     pub fn unload(&self) {
         self.is_unloaded.store(true, Ordering::Relaxed);
         let _ = self.context.final_namespace.set(self.context.namespace());
-        // Replace the tenant's worker process. If it is compromised, it could otherwise keep the
-        // connections of a grant that is gone. The tenant's idle instances end with that worker, so
-        // they get their last calls now.
+        // Replace the tenant's worker process. Otherwise, a compromised worker could keep using
+        // connections that only this handler's grants allowed. The tenant's idle instances end with
+        // that worker, so they get their last calls now.
         let HandlerContext { resources, owner, cancel_last_calls, .. } = &*self.context;
         owner.add_unloaded_handler(cancel_last_calls.lock().clone());
         resources.pools().for_each(|pool| pool.end_idle_of(owner.tenant.id));

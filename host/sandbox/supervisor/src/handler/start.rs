@@ -16,15 +16,15 @@ use crate::errors::ComponentError;
 /// The delay between two checks doubles up to this. A start may log in to a service, and many
 /// failed logins can lock an account.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
-/// For this long after a failed check, a failed call leads to another check even if its instance
-/// isn't new. An instance whose import has failed tries it again in its next call, so that call may
-/// have failed for the same reason.
+/// Normally, only a failed call in a new instance leads to a check. For this long after a failed
+/// check, any failed call does. An instance whose import has failed tries the import again in its
+/// next call, so that call may have failed for the same reason.
 const SUSPICION_TIME: Duration = Duration::from_mins(5);
 
 /// Whether the instances of one version start.
 #[derive(Default)]
 pub(super) struct StartMonitor {
-    /// Counts the failed calls whose instance may not have started.
+    /// Counts the failed calls whose cause may be a failed start of their instance.
     failed_calls: AtomicU64,
     /// The value of `failed_calls` when the latest check began. Locked during a check, so that one
     /// check serves all calls that failed before it.

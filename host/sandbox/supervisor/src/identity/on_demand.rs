@@ -15,8 +15,9 @@ use super::renewal::{MAX_RETRY_DELAY, MIN_RETRY_DELAY, Status};
 /// The pause after each request to Google for one handler. It keeps a handler from using up the
 /// host's quota, which all tenants share.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(100);
-/// Maximum number of one handler's waiting requests. The tenant's worker process sends only one for
-/// each version at a time, but the requests of aborted calls stay in the queue.
+/// Maximum number of one handler's waiting requests. The tenant's worker process waits for only one
+/// request for each version at a time. Several can still pile up, because the requests of aborted
+/// calls stay in the queue.
 const MAX_QUEUED_REQUESTS: usize = 16;
 
 const PROBE_AUDIENCE: &str = "https://pumphouse.invalid";
@@ -29,7 +30,7 @@ struct TokenRequest {
 }
 
 /// Takes the token requests of one handler. A request can't name an account, so it always gets a
-/// token of the handler's own.
+/// token of the handler's own service account.
 #[derive(Clone)]
 pub(crate) struct TokenQueue {
     requests: mpsc::Sender<TokenRequest>,
@@ -68,8 +69,9 @@ impl TokenQueue {
 
     /// Returns the cause if Google currently gives this account no tokens.
     ///
-    /// First waits for a running request. A handler gives up on a silent server sooner than the
-    /// host does, so its call can fail before the host has noticed the outage.
+    /// If a request to Google is in progress, this first waits for its result. When Google doesn't
+    /// answer, a handler gives up sooner than the host does. So the handler's call can fail before
+    /// the host has noticed the outage.
     pub(crate) async fn outage(&self) -> Option<String> {
         let _fetching = self.fetcher.fetching.lock().await;
         self.fetcher.status.borrow().outage.clone()
@@ -124,9 +126,9 @@ impl Fetcher {
     /// Finds out whether a failed request shows an outage, and updates the status. Returns the
     /// error if it does.
     ///
-    /// A message's sender may have chosen the audience or scopes of the failed request, and must
-    /// not be able to fake an outage. So this sends a similar request with values that the host
-    /// chooses.
+    /// A handler may take the audience or scopes of a request from its message. The message's
+    /// sender could then choose values that fail, and must not be able to fake an outage that way.
+    /// So this sends a similar request with values that the host chooses.
     async fn probe(&self, failed: &GoogleTokenKind) -> Option<GoogleTokenError> {
         let kind = match failed {
             GoogleTokenKind::Access(_) => GoogleTokenKind::cloud(),

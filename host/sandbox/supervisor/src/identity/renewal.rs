@@ -71,8 +71,9 @@ impl Renewer {
                 Ok(lifetime) => {
                     self.report_success(lifetime);
                     retry_delay = MIN_RETRY_DELAY;
-                    // Renew after half of the lifetime. The SDKs in handlers ask again up to 15
-                    // minutes before the expiry, and must get new credentials by then.
+                    // Renew after half of the lifetime. The SDKs in handlers ask for new
+                    // credentials up to 15 minutes before the old ones expire, so the new ones must
+                    // exist by then.
                     sleep_until(SystemTime::now() + lifetime / 2).await;
                 }
                 Err(error) => {
@@ -116,8 +117,8 @@ impl Renewer {
         }
 
         self.status.send_modify(|status| {
-            // Stop starting calls before the credentials expire. If they last an hour, the calls
-            // that have started get five more minutes.
+            // Stop starting calls before the credentials expire. If they last an hour, no call
+            // starts after 55 minutes, which leaves five minutes for the running calls.
             status.usable_until = Some(SystemTime::now() + lifetime / 12 * 11);
             status.error = None;
         });

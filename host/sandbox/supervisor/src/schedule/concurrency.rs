@@ -2,8 +2,8 @@
 //! docs/how-it-works/rules.md).
 //!
 //! The limit grows while calls end in time, and shrinks when one has to wait too long. A tenant
-//! whose calls compute endlessly therefore receives few messages in advance, and one with short
-//! calls soon has no limit.
+//! whose calls compute endlessly therefore receives only a few more messages than it can run, and
+//! one with short calls soon has no limit.
 
 use std::num::NonZeroUsize;
 use std::pin::pin;
@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 
 /// The minimum limit, as a multiple of the tenant's `max_running`.
 const MIN_LIMIT_FACTOR: usize = 2;
-/// A limit that would grow beyond this is lifted.
+/// If the limit would grow beyond this, it is removed, and the tenant has none.
 const MAX_LIMIT: usize = 64;
 
 /// The adaptive limit of one tenant.
@@ -73,8 +73,9 @@ impl ConcurrencyLimiter {
         state.was_throttled && state.limit.is_some()
     }
 
-    /// Applies a new `max_running`, and restarts the limit from its new minimum. A tenant that is
-    /// throttled or has no limit keeps its current state, because that reflects the real load.
+    /// Applies a new `max_running`, and restarts the limit from its new minimum. But if a long wait
+    /// has lowered the limit, or timely calls have removed it, the limit stays as it is, because it
+    /// reflects the tenant's real load.
     pub(crate) fn set_max_running(&self, max_running: usize) {
         self.update(|state| {
             state.max_running = max_running;
@@ -136,8 +137,8 @@ impl AdaptiveLimit {
         Self { max_running, limit, timely_calls: 0, was_throttled: false }
     }
 
-    /// Doubles the limit when as many calls as it allows have ended in time. Lifts it if it would
-    /// exceed `MAX_LIMIT`.
+    /// Counts a call that has ended in time. A limit of 8 doubles after 8 such calls, and again
+    /// after 16 more. Removes the limit if it would exceed `MAX_LIMIT`.
     fn count_timely_call(&mut self) {
         let Some(limit) = self.limit else { return };
         self.timely_calls += 1;

@@ -7,7 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The cost of one slot for a tenant of weight 1.
+/// The cost of one slot for a tenant of weight 1. A tenant's *usage* is the total cost of the slots
+/// that it holds.
 const BASE_COST: u64 = 1 << 32;
 
 /// Why a call waits.
@@ -127,9 +128,10 @@ impl<W> FairQueue<W> {
         Some(waiter)
     }
 
-    /// Whether this tenant should give a slot to a waiting tenant. It should if that tenant has no
-    /// slot, or has fewer, by weight, than this one would keep. With a smaller difference, the slot
-    /// would only move back and forth.
+    /// Whether this tenant should give a slot to a waiting tenant. It should if the waiting tenant
+    /// has no slot, or if this tenant would still have the higher usage without the slot. With
+    /// equal weights, a tenant with 5 slots gives one to a tenant with 3, but not to one with 4,
+    /// because that slot would only move back and forth.
     pub(crate) fn is_over_fair_share(&self, tenant: usize) -> bool {
         let (Some(first), Some(state)) = (self.ready.first(), self.tenants.get(tenant)) else {
             return false;

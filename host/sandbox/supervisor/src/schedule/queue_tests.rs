@@ -56,7 +56,8 @@ fn the_tenant_with_fewer_instances_by_weight_goes_first() {
         queue.enqueue(0, 0);
         queue.enqueue(1, 1);
         queue.enqueue(1, 1);
-        // With weight 400, the first tenant's two slots count as half a slot.
+        // The third tenant releases its slots. The second tenant gets the first of them. With
+        // weight 400, the first tenant's two slots count as half a slot, so it gets the other.
         let mut order = Vec::new();
         for _ in 0..2 {
             queue.release(2);

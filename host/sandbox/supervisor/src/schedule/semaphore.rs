@@ -38,9 +38,10 @@ impl FairSemaphore {
 
     /// The number of slots that a tenant may have in this pool.
     ///
-    /// Operators choose a tenant's limit as a part of `host.max_instances`, so one tenant could
-    /// fill a smaller pool. The limit therefore shrinks in proportion to the pool, but not below
-    /// the default share.
+    /// Operators choose a tenant's limit with `host.max_instances` in mind, but some pools are
+    /// smaller than that, and one tenant could fill them. So the limit shrinks with the pool: a
+    /// limit of 256 of 512 instances becomes 128 in a pool of 256. It doesn't shrink below the
+    /// default share.
     fn max_slots(&self, limits: &TenantLimits) -> usize {
         let default_share = self.capacity / DEFAULT_SHARE_DIVISOR;
         let Some(limit) = limits.instances else { return default_share };

@@ -20,8 +20,8 @@ use crate::abort::AbortSignal;
 #[derive(Default)]
 pub(crate) struct TcpLimits(Mutex<Vec<Weak<HandlerLimit>>>);
 
-/// The rules and connections of one handler. All its versions share this, even after a reload of
-/// the configuration, unless that changes the rules.
+/// The rules and connections of one handler. All its versions share this. It survives a reload of
+/// the configuration, unless the reload changes the rules.
 struct HandlerLimit {
     handler: String,
     rules: Vec<TcpRule>,
@@ -171,8 +171,9 @@ pub(crate) struct InstanceConnections {
 }
 
 impl InstanceConnections {
-    /// Whether the instance may get another message. It may not if its connections were closed, or
-    /// may be broken because a call with connections has failed since it became idle.
+    /// Whether the instance may get another message. It may not if the host has closed its
+    /// connections. Nor may it if, since it became idle, a call has failed in an instance that had
+    /// connected, because its own connections may then be broken too.
     pub(crate) fn is_reusable(&self) -> bool {
         self.limit.table.lock().is_reusable(self.id)
     }
@@ -188,7 +189,7 @@ impl InstanceConnections {
         self.limit.table.lock().begin_call(self.id, call.clone())
     }
 
-    /// Whether the instance has ever asked for a granted server.
+    /// Whether the instance has ever asked for a connection that a rule allows.
     pub(crate) fn has_connected(&self) -> bool {
         self.limit.table.lock().has_connected(self.id)
     }

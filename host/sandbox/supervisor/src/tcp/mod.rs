@@ -2,7 +2,7 @@
 //!
 //! The `table` counts the real connections, whatever a worker does. A call starts only if the table
 //! has room for it, so that it rarely waits for a connection during its deadline. `limit` has the
-//! handles that do the waiting.
+//! handles through which calls and connections wait for room.
 
 mod limit;
 mod table;

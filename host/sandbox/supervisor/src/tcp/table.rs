@@ -15,8 +15,9 @@ use tokio::time::Instant;
 
 use crate::abort::AbortSignal;
 
-/// The number of connections that a new instance is expected to open, until a call of its version
-/// has ended and shown the real number. MongoDB's clients open three.
+/// The first estimate of how many connections a new instance opens. It applies until a call of the
+/// version has ended and shown the real number. It is three, because MongoDB's clients open that
+/// many.
 const FIRST_COUNT: usize = 3;
 /// An idle instance with connections ends after this time, unless it is the most recently used one.
 pub(super) const MAX_SURPLUS_TIME: Duration = Duration::from_secs(10);
@@ -66,8 +67,8 @@ struct Instance {
     is_in_first_call: bool,
     has_connected: bool,
     has_due_work: bool,
-    /// Whether calls were waiting when this instance last ended a call, and it had far more
-    /// connections than the others. It then gets no more messages.
+    /// Set if the instance ended a call with far more connections than the other instances, while
+    /// calls were waiting for room. It then gets no more messages.
     is_in_the_way: bool,
 }
 
@@ -226,9 +227,9 @@ impl ConnectionTable {
 
     /// Whether the instance is idle and may get another message.
     ///
-    /// An instance that has connected may not if a call with connections has failed since this
-    /// instance became idle. A server's failover breaks the connections of all idle instances, and
-    /// each of them would otherwise fail one message.
+    /// A server's failover breaks the connections of all idle instances, and each of them would
+    /// fail one message. So when a call fails in an instance that has connected, all instances that
+    /// have connected and are idle at that time get no more messages.
     pub(super) fn is_reusable(&self, instance: u64) -> bool {
         let Some(instance) = self.instances.get(&instance) else { return false };
         !instance.is_in_the_way

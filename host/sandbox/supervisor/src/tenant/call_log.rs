@@ -62,7 +62,8 @@ impl VersionLog {
         let mut all = self.failed_requests.list(now());
         all.extend(self.owner.background_failures.list(now()));
         // If the list is too long, remove the oldest failures, but no request that the host has
-        // denied. Those fill at most half of the list.
+        // denied. Denied requests fill at most half of the list, so there is always another failure
+        // to remove.
         while all.len() > MAX_FAILED_REQUESTS {
             let others = all.iter().enumerate().filter(|(_, it)| !it.is_denied);
             let Some((oldest, _)) = others.min_by_key(|(_, it)| it.at) else { break };
@@ -71,7 +72,8 @@ impl VersionLog {
         all
     }
 
-    /// Shows an error or a loss of background work in the status, the usage and both logs.
+    /// Reports that background work, such as a timer, has failed or was lost. That shows in the
+    /// handler's status and usage, the operator's log and the tenant's buffer.
     pub(crate) fn report_background_failure(&self, problem: &str) {
         self.report_as(Author::Host, problem);
     }
@@ -227,16 +229,17 @@ impl CallLog {
         }
     }
 
-    /// Adds a fault, which is redacted already, to the tenant's buffer. The subscription's code
-    /// writes it to the operator's log.
+    /// Adds a fault, which is redacted already, to the tenant's buffer. It isn't written to the
+    /// operator's log here, because the host's code that runs the subscription does that.
     pub(crate) fn keep_fault(&self, fault: &Fault) {
         let line = self.to_line(LogLevel::Warn, escape(&fault.detail, MAX_LINE_BYTES));
         let backtrace = fault.frames_to_show().to_vec();
         self.keep(LogLine { fault: Some(fault.kind.label()), backtrace, ..line });
     }
 
-    /// Call this if the call's transaction is rolled back. Warns if the handler believes that it
-    /// has committed, but only once for each version.
+    /// Call this if the call's transaction is rolled back. A handler's own commit takes effect only
+    /// if its call acknowledges the message. So if the handler has committed, this warns that the
+    /// commit was undone, but only once for each version.
     pub(crate) fn warn_if_commit_is_undone(&self) {
         if !self.has_commit.load(Ordering::Relaxed)
             || self.version.warned_commit_undone.swap(true, Ordering::Relaxed)

@@ -59,8 +59,8 @@ impl LogLimiter {
         allowed
     }
 
-    /// Reports the dropped lines that no later line has reported, for example because the flood has
-    /// ended. Call this regularly.
+    /// Logs how many lines were dropped since the last report. Call this regularly. `allows`
+    /// reports only when it drops another line, so it misses the last lines of a flood.
     pub(crate) fn report(&self, tenant: &str) {
         let dropped = self.0.lock().take_report(Instant::now());
         report(tenant, dropped);

@@ -76,7 +76,8 @@ impl Tenant {
     }
 
     /// Shows a call as waiting for memory or connections, until the guard is dropped. It needs no
-    /// processor meanwhile, so the tenant's other handlers still get messages.
+    /// processor meanwhile, so it doesn't count towards the tenant's limit on unfinished calls, and
+    /// the tenant's other handlers still get messages.
     pub(crate) fn count_as_blocked(&self) -> BlockedGuard<'_> {
         self.concurrency.enter_host_call();
         BlockedGuard(self.count_as_waiting())
@@ -136,8 +137,9 @@ pub(crate) struct Owner {
     /// The recent failures of background work. They are kept for the handler instead of the
     /// version, because a version's last calls run after it was replaced.
     background_failures: FailedRequests,
-    /// One token for each earlier configuration of this handler, whose calls may still run.
-    /// Cancelling a token cancels the last calls of that configuration's instances.
+    /// One token for each earlier configuration of this handler, because the instances from before
+    /// a reload may still run. Cancelling a token cancels the last calls of that configuration's
+    /// instances.
     unloaded_handlers: Mutex<VecDeque<CancellationToken>>,
 }
 

@@ -5,9 +5,10 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-/// The time that a tenant may use at once. It is enough for several rollbacks of a large component.
+/// The time that a tenant may use in one burst. It is enough for several rollbacks of a large
+/// component.
 const MAX_BURST: Duration = Duration::from_secs(5);
-/// After the burst, a tenant gets a fiftieth of one processor.
+/// The budget refills by one second every 50 seconds.
 const REFILL_FACTOR: u32 = 50;
 
 /// A token bucket, stored as the time at which it will be full again.

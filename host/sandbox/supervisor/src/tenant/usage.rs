@@ -10,7 +10,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 /// The log output of one call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct LogUsage {
-    /// Lines in the operator's log, and their size.
+    /// Lines that the handler has logged or printed, without the dropped ones, and their size.
     pub(crate) lines: u64,
     pub(crate) bytes: u64,
     /// Lines dropped by the tenant's rate limit.
@@ -86,8 +86,7 @@ impl UsageRecorder {
         self.state.lock().usage.background_failures += 1;
     }
 
-    /// Counts one of the host's log lines about a failure that was dropped by the tenant's rate
-    /// limit.
+    /// Counts a log line about a failure, if the tenant's rate limit has dropped that line.
     pub(crate) fn record_dropped_line(&self) {
         self.state.lock().usage.log_dropped += 1;
     }

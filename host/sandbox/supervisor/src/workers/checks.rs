@@ -108,7 +108,8 @@ async fn read(worker: &Arc<Worker>, socket: ReadHalf<'_>) -> io::Result<()> {
 }
 
 impl Reader<'_> {
-    /// Handles one event. `permit` counts a request until its reply is written.
+    /// Handles one event. If the event is a request, `permit` counts it towards `MAX_OPEN_REQUESTS`
+    /// until its reply is written.
     ///
     /// Events for a call that the host has cancelled are ignored. They are no violation, because
     /// the worker may have sent them before it saw the cancellation.
@@ -196,8 +197,8 @@ impl Reader<'_> {
         Ok(state.calls.get_mut(&id).and_then(take))
     }
 
-    /// Returns the queue for a version's Google tokens. Returns `None` unless the worker has an
-    /// open call, has this version, and the version has a service account.
+    /// Returns the queue for a version's Google tokens. Returns `None` if the worker runs no call
+    /// or lacks this version, or if the version has no service account.
     fn find_tokens(&self, version: Id) -> Option<TokenQueue> {
         let state = self.worker.state.lock();
         if state.calls.is_empty() {
@@ -308,7 +309,8 @@ fn to_operation_result(result: &SpanResult) -> OperationResult<'_> {
 }
 
 /// The fault that replaces an answer that came too late. It is the host's fault and not the
-/// handler's, because an honest worker may have been frozen after the handler had answered.
+/// handler's, because the handler may have answered in time, and its worker was then frozen before
+/// it could send the answer.
 fn expired_answer() -> FaultData {
     FaultData {
         kind: FaultKind::Host,

@@ -19,8 +19,9 @@ pub(super) const BUFFER_BYTES: usize = 32 * 1024;
 /// A command that waits to be written.
 ///
 /// The queue of frames is unbounded, but a worker that doesn't read can't make it grow without
-/// limit. It can't finish a call before it has read the call's id, and the number of calls is
-/// limited. Each reply holds one of a limited number of permits.
+/// limit. Calls can't pile up, because the number of unfinished calls is limited, and a worker
+/// can't finish a call without reading its random id. Replies can't pile up, because each holds one
+/// of a limited number of permits.
 pub(super) struct Frame {
     bytes: Vec<u8>,
     file: Option<Arc<dyn AsFd + Send + Sync>>,

@@ -21,18 +21,19 @@ use super::worker::Worker;
 use crate::tcp::{ConnectionPermit, InstanceConnections};
 
 const MAX_DIAL_TIME: Duration = Duration::from_secs(300);
-/// While a request waits for its rule's `max_connections`, it checks this often whether calls are
-/// waiting for each other's connections. It doesn't check immediately, because a call may still end
-/// without the connection that it has asked for.
+/// While a request waits for its rule's `max_connections`, it checks at this interval whether calls
+/// are waiting for each other's connections. It doesn't check immediately, because a call may still
+/// end without the connection that it has asked for.
 const DEADLOCK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The connections of one worker, by the id of their request. Dropping this ends them.
 pub(super) struct Connections {
     worker: Arc<Worker>,
     tasks: JoinMap<Id, ()>,
-    /// The permits that count TCP connections towards `max_connections`. The tasks don't hold them,
-    /// because a task goes on to drain a socket that the handler has closed. A handler that
-    /// reconnects meanwhile would count twice.
+    /// The permits that count TCP connections towards `max_connections`. They are kept outside the
+    /// tasks, because after the handler has closed a socket, its task goes on to discard the
+    /// server's remaining data. If the task still held the permit, a handler that reconnects
+    /// meanwhile would count as having two connections.
     tcp_permits: HashMap<Id, ConnectionPermit>,
 }
 

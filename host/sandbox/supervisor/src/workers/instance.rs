@@ -50,8 +50,9 @@ pub(crate) struct RemoteInstance {
     has_acked: bool,
     /// Whether the instance must get no more messages, only its last call.
     is_spent: bool,
-    /// The worker that the instance's latest call was assigned to. If that worker was started for
-    /// this one message, holding this keeps it running for the last call.
+    /// The worker that the instance's latest call was assigned to. A message whose earlier call was
+    /// interrupted by a worker's failure may get a separate worker, which ends when its assignment
+    /// is dropped. Holding the assignment keeps that worker running for the last call.
     assignment: Option<Assignment>,
 }
 
@@ -116,7 +117,8 @@ impl RemoteInstance {
             && self.tcp.as_ref().is_none_or(|tcp| tcp.is_reusable())
     }
 
-    /// Whether it should end, to leave a server's connections to its other clients.
+    /// Whether the instance should end because it holds connections that it doesn't need, and that
+    /// the server's other clients could use.
     pub(crate) fn has_surplus_connections(&self) -> bool {
         self.tcp.as_ref().is_some_and(|tcp| tcp.is_surplus())
     }

@@ -76,8 +76,8 @@ impl RemoteInstance {
 
         let _running = self.worker.tenant.count_last_call();
         let data = code.describe_call(&call, Some(self), memory.as_deref(), started);
-        // If there is no answer, `next_due` stays set, so dropping the instance reports the lost
-        // work.
+        // If there is no answer, the instance's `next_due` still says when its next timer is due.
+        // So dropping the instance reports that work as lost.
         let Ok(Some(answer)) = exchange(&self.worker, &call, data, self.tcp.clone(), memory).await
         else {
             return;

@@ -65,8 +65,9 @@ impl Launcher {
         runtime: Handle,
     ) -> Self {
         let machine_cores = std::thread::available_parallelism().map_or(1, usize::from);
-        // A confined worker can't find out which addresses belong to this machine. So it gets
-        // localhost in place of an unspecified address such as `0.0.0.0`.
+        // A worker gets the admin API's addresses, to explain why it may not connect to them. If
+        // the API listens on all addresses, as with `0.0.0.0`, the worker gets localhost instead,
+        // because a confined process can't list this machine's addresses.
         let mut admin_addresses = settings.admin_addresses.clone();
         for address in admin_addresses.iter_mut().filter(|it| it.ip().is_unspecified()) {
             address.set_ip(Ipv4Addr::LOCALHOST.into());
@@ -90,7 +91,7 @@ impl Launcher {
     }
 
     /// Starts a worker, and waits until it is ready. Call this only on the sandbox's runtime, whose
-    /// threads last: Linux kills the worker when the thread that started it ends.
+    /// threads run until the shutdown. Linux kills the worker when the thread that started it ends.
     pub(super) async fn launch(
         &self,
         tenant: &str,

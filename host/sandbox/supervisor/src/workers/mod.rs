@@ -172,9 +172,10 @@ fn watch(all: &Weak<Workers>, mut sharing: Sharing, mut reclaimer: Reclaimer) {
 
         let workers: Vec<_> = active.iter().flat_map(|tenant| tenant.workers()).collect();
         time_to_fill = reclaimer.run(&workers);
-        // An instance must end if its TCP connections are closed, so only the tenants with many
-        // connections lose their idle ones. Reopening an HTTP connection costs only a handshake, so
-        // all tenants lose those when the host has reached its limit.
+        // If connections run short, close idle ones. Closing an instance's TCP connections also
+        // ends the instance, so only the tenants with many connections lose those. Reopening an
+        // HTTP connection costs only a handshake, so all tenants lose their idle HTTP connections
+        // when the host has reached its limit.
         let largest = LazyCell::new(|| all.network().tenants_to_reclaim_from());
         all.tcp_limits.close_idle(|tenant| largest.contains(tenant));
         if all.network().is_full() {

@@ -36,9 +36,9 @@ use crate::tcp::VersionConnections;
 // constants estimate that need, in addition to `limits.memory`.
 /// For the pages that the engine keeps ready for a component's next instances.
 const COMPONENT_OVERHEAD: u64 = 4 * MIB;
-/// For masking the tokens of a Google service account.
+/// For the searcher that removes the tokens of a Google service account from logs.
 const TOKENS_OVERHEAD: u64 = 8 * MIB;
-/// How many times larger than its encoding a version or a message may be in a worker.
+/// A version or a message may need this many times its encoded size in a worker's memory.
 pub(super) const EXPANSION: u64 = 16;
 
 pub(crate) const WAS_RESET: &str = "its tenant was just reset or erased";
@@ -124,7 +124,8 @@ impl RemoteCode {
     }
 
     /// Whether the operator has reset the tenant since this was compiled. Such code must not run.
-    /// Check this after choosing a worker, because a reset after the check then ends that worker.
+    /// Check this after choosing a worker. If a reset comes after the check, it ends that worker,
+    /// so the code doesn't run either.
     pub(crate) fn is_outdated(&self) -> bool {
         self.generation != self.handle.workers.generation()
     }

@@ -1,9 +1,10 @@
 //! Ends processes if memory, threads or open files run short. Each tenant has a worker process, and
 //! may also have compilers.
 //!
-//! For memory, the budget first aborts calls. If that isn't enough, idle workers end, and then the
-//! processes of the tenants that use more than an equal share. This must happen before the kernel
-//! kills a process for lack of memory, because Kubernetes then ends the whole container.
+//! If memory is short, the host's memory budget first aborts calls. If that isn't enough, this
+//! module ends idle workers, and then the processes of the tenants that use more than an equal
+//! share. This must happen before the kernel kills a process for lack of memory, because Kubernetes
+//! then ends the whole container.
 
 use std::collections::HashMap;
 use std::sync::Arc;

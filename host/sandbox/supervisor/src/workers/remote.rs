@@ -94,8 +94,8 @@ impl RemoteCode {
     ) -> Result<(Box<Answer>, Option<RemoteInstance>), Fault> {
         let workers = &self.handle.workers;
         // If the worker dies during the call, the host remembers that under this hash, and gives
-        // the message a separate worker when it returns. A batch never returns as the same batch,
-        // so it gets a unique hash.
+        // the message a separate worker when it returns. The messages of a batch don't come back as
+        // the same batch, so a batch gets a hash that nothing else has.
         let id = call.batch.only().map(|invocation| &invocation.message.id);
         let batch = id.is_none().then(new_id);
         let message = HASHER.hash_one((&call.version.spec.name, id, batch));
@@ -123,8 +123,8 @@ impl RemoteCode {
             let has_failed =
                 answer.result.as_ref().map_or(true, |it| it.0.iter().any(Outcome::is_deferral));
             // After a failure, the instance's connections may be broken, so it must not be reused.
-            // The worker checks this too, but doesn't know if the host has turned a late answer
-            // into a fault.
+            // The worker checks this too, but it doesn't see every failure: the host turns an
+            // answer that arrives too late into a fault.
             answer.keeps_instance &= !(has_failed && tcp.has_connected());
             tcp.end_call(match &instance {
                 _ if has_failed => CallEnd::Failed,
@@ -239,7 +239,8 @@ pub(super) async fn exchange(
     }
     let _cancel_on_drop = CancelGuard(worker, id);
 
-    // The statements run in this future, so that none is left when the caller commits.
+    // The statements run in this future instead of a task. So none is still running when this
+    // function returns and the caller commits the transaction.
     let answer = tokio::select! {
         biased;
         answer = &mut answered => answer,
@@ -298,12 +299,13 @@ async fn run_statements(
 }
 
 /// The limits that the watchdog allows for a call. They leave out the instance's memory if the
-/// instance outlives the call, because it then has a separate limit.
+/// instance outlives the call, because the watchdog then counts that memory separately.
 fn task_limits(call: &GuestCall<'_>, keeps_instance: bool) -> TaskLimits {
     let GuestCall { version, batch, .. } = call;
     let limits = &version.spec.limits;
-    // The first `limits.memory` is for an HTTP response. The worker may buffer up to half of the
-    // limit for one, and the buffer grows by doubling.
+    // Allow `limits.memory` once for an HTTP response, apart from the instance itself. The worker
+    // may buffer a response of half that size even if the instance is full, and a growing buffer
+    // can take twice the size of its content.
     let messages: usize = batch.iter().map(|it| it.message.footprint()).sum();
     let mut memory = limits.memory + messages as u64 * EXPANSION;
     if !keeps_instance {

@@ -13,13 +13,14 @@ const BUSY_DIVISOR: u32 = 20;
 /// get no processor for several measurements in a row.
 const BUSY_TIME: Duration = Duration::from_millis(300);
 
-/// Usage is scaled so that a tenant with this weight counts its real time.
+/// For a tenant with this weight, its usage equals its processor time. With twice the weight, its
+/// usage is half of its processor time.
 const DEFAULT_WEIGHT: u32 = 100;
 /// How far a tenant's usage can fall behind `Sharing::fair_usage`. So an idle tenant can't save up
 /// time.
 const MAX_CREDIT: Duration = Duration::from_millis(20);
 /// How far a tenant's usage can be ahead of `Sharing::fair_usage` before it is paused. So tenants
-/// that use about the same run together.
+/// with about the same usage run at the same time, instead of taking turns.
 const MAX_LEAD: Duration = Duration::from_millis(30);
 
 /// A tenant that has workers.
@@ -36,8 +37,9 @@ pub(super) trait Contender {
 
 pub(super) struct Sharing {
     cores: usize,
-    /// The usage that the tenants are compared with. Tenants get the processors in the order of
-    /// their usage, and this is the highest usage of any tenant that has got one.
+    /// The usage that the tenants are compared with. `update` assigns the processors to the busy
+    /// tenants, starting with the lowest usage, until none is left. This is the highest usage that
+    /// a tenant had when it was assigned a processor.
     fair_usage: Duration,
     tenants: HashMap<usize, Share>,
 }
@@ -79,7 +81,8 @@ impl Sharing {
         busy.sort_by_key(|(usage, _)| *usage);
 
         let is_shared = busy.len() > 1;
-        // Reading demands is expensive, and needless if nobody is far enough ahead to be paused.
+        // `Contender::demand` is expensive, and needless if no tenant is far enough ahead to be
+        // paused.
         let limit = self.fair_usage + MAX_LEAD;
         if busy.iter().all(|(usage, _)| *usage <= limit) {
             return is_shared;

@@ -12,8 +12,8 @@ use rustix::net::{RecvFlags, recv, sockopt};
 use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 
-/// A closed socket may keep this much data in the kernel's buffers, which is enough for an orderly
-/// shutdown. With more, the connection is reset when the host drops the socket.
+/// When the host drops a socket, the kernel's buffers may still hold this much data for it, which
+/// is enough for an orderly shutdown. If they hold more, the host resets the connection.
 const MAX_LEFTOVER_BYTES: u64 = 4 * 1024;
 /// How long a socket may go on sending after the worker has closed it. A server may answer before
 /// it has read the whole request, so the call can end during an upload.
@@ -46,8 +46,9 @@ impl Sockets {
 
     pub(super) fn close(&mut self, socket: &Arc<WorkerSocket>) {
         let is_sending = socket.is_sending();
-        // Shut the socket down explicitly. If the worker doesn't read, the queued reply that
-        // carries the socket would keep it from being dropped.
+        // Shut the socket down explicitly. Dropping it may not be enough: if the worker doesn't
+        // read its commands, the reply that passes it the socket is still queued, and holds a
+        // reference.
         let _ = socket.stream.shutdown(Shutdown::Both);
         if is_sending {
             self.lingering.push((socket.clone(), Instant::now()));
@@ -131,9 +132,9 @@ impl WorkerSocket {
         Ok(recv(self, &mut [0_u8; 16 * 1024], RecvFlags::DONTWAIT)?.0)
     }
 
-    /// Whether the socket has much unsent data that is worth waiting for. It hasn't if the worker
-    /// has also left much data unread, because the kernel would reset such a connection when it is
-    /// closed.
+    /// Whether the socket has much unsent data that is worth waiting for. If the worker has also
+    /// left much data unread, waiting is pointless, because the kernel would reset such a
+    /// connection when it is closed.
     fn is_sending(&self) -> bool {
         let (unread, unsent) = self.buffers();
         unsent > MAX_LEFTOVER_BYTES && unread <= MAX_LEFTOVER_BYTES

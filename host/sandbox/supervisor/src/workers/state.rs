@@ -23,8 +23,8 @@ use crate::tenant::CallLog;
 
 /// How long a worker without instances waits for another message.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
-/// The timeout for a worker that expects no message: it has only checked deployments, is retired,
-/// or has no objects left.
+/// The timeout for a worker that expects no message: it has only checked deployments, has no
+/// objects left, or is retired, which means that it gets no new work.
 const SHORT_IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The timeout for a retired worker that still has instances. It leaves time for their last calls,
 /// in which they finish their background work. Those start within a second.
@@ -62,7 +62,7 @@ pub(super) struct WorkerState {
     sockets_read_at: Instant,
 }
 
-/// The host's side of a running call. The worker's events for the call can reach only these.
+/// The host's side of a running call. The worker's events for the call can reach only these fields.
 pub(super) struct OpenCall {
     pub(super) answer: oneshot::Sender<Option<Box<Answer>>>,
     pub(super) log: Arc<CallLog>,

@@ -2,7 +2,8 @@
 //!
 //! All the tenant's calls usually run in its main worker. If that fails, the host can't know which
 //! call is to blame. So when the broker delivers an interrupted message again, it gets a separate
-//! worker. A failure counts against a message only if no other call can have caused it.
+//! worker. A worker's failure counts towards a message's `max_deliveries` only if no other call can
+//! have caused it.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -203,7 +204,8 @@ impl TenantWorkers {
         let launched =
             Box::pin(self.tenant.budget.retry_while_short(launch, SandboxError::shortage)).await;
         let launched = launched.map_err(|error| match error {
-            // Leaves out the advice to switch isolation off, which only fits the host's start.
+            // Take only the reason. The full error advises to switch isolation off, which is good
+            // advice only while the host starts.
             SandboxError::Worker(reason) => reason,
             other => TextError::new(other),
         })?;
@@ -260,8 +262,9 @@ impl TenantWorkers {
             return Fault::new(FaultKind::Host, end.to_string());
         };
 
-        // These failures usually have a cause outside the worker. So after the first one, the
-        // message may still run in the main worker.
+        // These failures usually have a cause outside the worker. So if this is the message's first
+        // interruption, it runs in the main worker again. After any further one, it gets a separate
+        // worker.
         let is_external = matches!(
             failure,
             WorkerFailure::Killed | WorkerFailure::OutOfMemory | WorkerFailure::Unresponsive
@@ -321,9 +324,9 @@ impl TenantWorkers {
 
     pub(super) fn add_status(&self, status: &mut TenantStatus) {
         let state = self.state.lock();
-        // There are two figures: the sum of what the calls have reported, and the kernel's for the
-        // whole workers. The kernel's includes the calls, but may be one check old, so take the
-        // larger.
+        // There are two figures for the tenant's processor time: the sum of what its calls have
+        // reported, and what the kernel has measured for its worker processes. The kernel's figure
+        // includes the calls, but is only as recent as the last `check`. So take the larger.
         status.usage.cpu = status.usage.cpu.max(state.cpu);
         status.workers = WorkerStatus {
             failures: state.failures.clone().into_iter().collect(),

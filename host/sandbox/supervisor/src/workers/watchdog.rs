@@ -15,17 +15,17 @@ pub(super) const MIB: u64 = 1024 * 1024;
 /// How long a worker may take to answer after a deadline or a cancellation. In the worker, a
 /// deadline can end up to `MAX_START_DELAY` later than here.
 const GRACE: Duration = Duration::from_millis(1_500);
-/// A task that the host has aborted for lack of memory or connections gets this time before
-/// [`GRACE`] begins. Its worker is often slow, because it is filling the memory of many calls.
-/// Meanwhile the memory budget still kills a worker that endangers the host.
+/// If the host aborts a task for lack of memory or connections, the worker has this time plus
+/// [`GRACE`] to end it. Such a worker is often slow, because many of its calls are allocating
+/// memory. Meanwhile the memory budget still kills a worker that endangers the host.
 const ABORT_TIME: Duration = Duration::from_secs(5);
 /// The most time that one check adds to the watchdog's clock. If two checks are further apart, the
 /// host was frozen or overloaded. Answers may be waiting unread, so the rest of that time doesn't
 /// count against the worker.
 const MAX_STEP: Duration = Duration::from_millis(200);
 
-/// A worker that has used less processor time than this while a task was overdue wasn't computing.
-/// It counts as unresponsive instead.
+/// If a worker has used less processor time than this while a task was overdue, it wasn't
+/// computing. Its failure is then `Unresponsive` instead of `Deadline`.
 const MIN_OVERDUE_CPU: Duration = Duration::from_millis(100);
 /// Processor time that a worker may use in addition to the limits of its tasks.
 const SPARE_CPU: Duration = Duration::from_secs(1);
@@ -34,8 +34,8 @@ const BACKGROUND_DIVISOR: u32 = 20;
 
 /// The memory that every worker may use for its own data and its idle connections.
 const BASE_MEMORY: u64 = 128 * MIB;
-/// The most memory that released components can leave behind. The engine's instance pool keeps 2
-/// MiB ready in each of 100 unused slots, even if their components are gone.
+/// The most memory that released components can leave behind. The engine's instance pool keeps up
+/// to 2 MiB of pages resident in each of up to 100 unused slots, even if their components are gone.
 const MAX_LEFTOVER_MEMORY: u64 = 200 * MIB;
 
 /// What a worker may use for one task: a call, or the creation of an object.
@@ -52,7 +52,8 @@ pub(super) struct Watchdog {
     now: Duration,
     /// The unfinished tasks, each with its deadline on that clock.
     tasks: HashMap<Id, (TaskLimits, Duration)>,
-    /// Processor time that no finished task explains.
+    /// The processor time that the worker has used beyond the limits of its finished tasks, and
+    /// beyond what it may use for cleaning up.
     unexplained_cpu: Duration,
     /// The sum of the processor time limits of the tasks that have finished since the last check.
     finished_cpu: Duration,

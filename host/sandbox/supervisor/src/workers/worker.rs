@@ -127,8 +127,9 @@ impl Worker {
 
     fn end_locked(&self, state: &mut WorkerState, failure: Option<WorkerFailure>) {
         if state.end.is_none() {
-            // `finish` kills the process too. But a worker can delay the task that calls `finish`
-            // by flooding it with events, and grow in the meantime.
+            // `finish` kills the process too. But the Tokio task that calls `finish` also reads the
+            // worker's events. A worker could delay it with a flood of events, and take more memory
+            // in the meantime.
             self.signal(Signal::KILL);
             state.record_end(failure);
         }
@@ -254,8 +255,8 @@ impl Worker {
         loop {
             let creation = self.start_creation(id, &describe)?;
             match creation.wait().await {
-                // A worker on threads shares the host's limit on open files, so the shortage may
-                // pass. Wait and try again.
+                // The worker had too many open files. If it runs on threads of the host, it shares
+                // the host's limit, so the shortage may pass. Wait and try again.
                 Err(LoadError::NoFile(_)) if self.pid.is_none() => {}
                 result => return result.clone(),
             }
@@ -341,8 +342,8 @@ impl Worker {
     }
 
     /// Pauses or resumes the process. A worker with an overdue task is resumed briefly after each
-    /// `MAX_OVERDUE_PAUSE`. That lets it answer, but gains it little processor time if it answers
-    /// late on purpose.
+    /// `MAX_OVERDUE_PAUSE`. That lets it answer. The runs are brief, so that a worker can't escape
+    /// its pause by answering late on purpose.
     pub(super) fn set_paused(&self, is_paused: bool) {
         let mut state = self.state.lock();
         let has_waited =

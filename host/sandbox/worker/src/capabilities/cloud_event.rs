@@ -46,7 +46,7 @@ fn cloud_event(call: &Invocation) -> Value {
     let (topic, subscription) = topic_and_subscription(call);
     let attributes = sender_attributes(call);
 
-    // Google sends both spellings, and omits empty fields.
+    // Google sends the id and the time under two names each, and omits empty fields.
     let mut fields = BTreeMap::from([
         ("messageId", json!(id)),
         ("message_id", json!(id)),
@@ -78,8 +78,9 @@ fn cloud_event(call: &Invocation) -> Value {
     })
 }
 
-/// The message's id. For a redriven dead letter, it is the id of the original message, because
-/// functions use the id to recognize work that they have done already.
+/// The message's id. For a dead letter that was handed back to its handler (redriven), it is the id
+/// of the original message, because functions use the id to recognize work that they have done
+/// already.
 fn original_id(message: &Message) -> &str {
     match message.headers.text(names::FIRST_MESSAGE_ID) {
         Some(id) if is_redriven(message) => id,

@@ -32,7 +32,8 @@ impl store::Host for Guest {
     }
 
     fn get_all(&mut self) -> wasmtime::Result<Result<Vec<(String, String)>, store::Error>> {
-        // The guest has asked for no particular setting, so a warning shows a placeholder.
+        // The guest has asked for no particular setting, so the warning about missing settings
+        // shows `NAME` in place of a name.
         let all = self.settings("NAME").into_iter().flatten();
         let all: Vec<_> = all.map(|(name, value)| (name.clone(), value.clone())).collect();
         let bytes = all.iter().map(|(name, value)| name.len() + value.len());

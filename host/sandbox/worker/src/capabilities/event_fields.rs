@@ -10,8 +10,8 @@ use pumphouse_contract::lambda::TYPES_HEADER;
 use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::{HeaderValue, Message, Timestamp, is_content_type};
 
-/// The name of the attribute that a source turns into a message's media type. The event turns the
-/// media type back into this attribute.
+/// When the host receives a message, it turns the attribute with this name into the message's media
+/// type. An event has the attribute again.
 const CONTENT_TYPE: &str = "content-type";
 
 pub(super) struct Attribute {
@@ -29,8 +29,8 @@ impl Attribute {
             HeaderValue::Binary(bytes) => ("Binary", BASE64.encode(bytes)),
         };
 
-        // Custom types come from a header that a sender can also set. So use one only if it fits
-        // the value.
+        // Custom types, such as `Number.int`, come from a header that a sender can also set. So use
+        // one only if the part before its dot is the value's real type.
         let fits = |custom_type: &&str| custom_type.split('.').next() == Some(data_type);
         Self { data_type: custom_type.filter(fits).unwrap_or(data_type).to_owned(), value }
     }
@@ -66,8 +66,8 @@ pub(super) fn message_attributes(call: &Invocation) -> BTreeMap<&str, Attribute>
     attributes
 }
 
-/// The source's name without the rest of its URL or ARN. Events use it to make up the names that
-/// the broker doesn't have.
+/// The source's name without the rest of its URL or ARN. If an event needs a name that the broker
+/// doesn't have, such as a topic's, it uses this one.
 pub(super) fn short_source_name(call: &Invocation) -> &str {
     call.source.rsplit(['/', ':']).next().unwrap_or_default()
 }
@@ -81,8 +81,9 @@ pub(super) fn is_redriven(message: &Message) -> bool {
 
 /// The time that an event shows for the message, which is usually when it was published.
 ///
-/// Many functions acknowledge an old event without doing its work. So a redriven message gets the
-/// current time, and so does one whose time is unknown.
+/// Many functions skip events that are too old, which would include most dead letters that are
+/// handed back (redriven). So a redriven message gets the current time, and so does one whose time
+/// is unknown.
 pub(super) fn event_time(message: &Message) -> Timestamp {
     match message.published_at {
         Some(time) if !is_redriven(message) => time,

@@ -77,8 +77,8 @@ impl Guest {
         let Self { http, table, log, requests, batch, deadline, .. } = self;
         let state = http.get_or_insert_with(|| {
             let client = log.services.http.clone();
-            // A request continues the trace of the call's message. A batch has several senders, so
-            // it uses an empty message instead.
+            // A request continues the trace of the call's message. The messages of a batch may
+            // belong to different traces, so a batch uses an empty message, which has none.
             let message = batch.only().map(|only| only.message.clone()).unwrap_or_default();
             let trace = CallTrace::new(&message, batch.first().effects.span.clone());
             let (requests, log) = (requests.clone(), log.clone());

@@ -38,16 +38,17 @@ pub(crate) struct Capability {
     /// interface was renamed, its current name comes first.
     pub(crate) names: &'static [&'static str],
     pub(crate) versions: Versions,
-    /// The key in `grants` without which its calls return nothing or fail.
+    /// The key in `grants` that the capability needs. Without that grant, its functions return
+    /// nothing or fail.
     pub(crate) grant: Option<&'static str>,
     link: fn(&mut Linker<Guest>) -> wasmtime::Result<()>,
 }
 
 /// The versions of a capability that components may import.
 pub(crate) enum Versions {
-    /// Those that are compatible with this release.
+    /// The versions that are compatible with the given one.
     Release(&'static str),
-    /// Any draft whose functions are the same as in this one.
+    /// Any draft of the interface whose functions are the same as in `version`.
     Draft {
         version: &'static str,
         /// Links the functions under another name and version.

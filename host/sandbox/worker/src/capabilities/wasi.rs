@@ -20,9 +20,9 @@ const MAX_RANDOM_BYTES: u64 = 64 * 1024;
 const WRITE_CHUNK: usize = 64 * 1024;
 /// A finer clock would let a guest time the processor's caches and spy on other guests.
 const CLOCK_RESOLUTION: Duration = Duration::from_millis(1);
-/// The value of a new instance's monotonic clock. It isn't zero, because a real machine's clock
-/// counts from its boot, and programs use zero to mean "long ago". guests/python/engine/recorder.py
-/// has the same value.
+/// The value of a new instance's monotonic clock. Programs use the time zero to mean "long ago",
+/// which works because a real machine's clock counts from its boot. So this clock starts at a week.
+/// guests/python/engine/recorder.py has the same value.
 const CLOCK_START: Duration = Duration::from_hours(7 * 24);
 
 pub(super) const CAPABILITY: Capability = Capability {

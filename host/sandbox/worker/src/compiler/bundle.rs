@@ -1,7 +1,7 @@
 //! Finds and lists a component's bundle, which is the set of read-only files that come with it.
 //!
-//! The files are a tar archive in a custom section. The archive isn't compressed, because the host
-//! would have to unpack it during calls, in its own code, which a deadline can't interrupt.
+//! The files are a tar archive in a custom section. The archive isn't compressed, because it would
+//! have to be unpacked during calls, in native code, which a call's deadline can't interrupt.
 
 use std::io;
 
@@ -26,8 +26,9 @@ const SEVERAL_ARCHIVES: &str = "several of its parts have bundled files, but a h
 
 /// Splits a component into its code, which is still a component, and the archive of its files.
 ///
-/// Only an archive at the very end can be cut off, which is where a build puts it. After a tool has
-/// composed or extended the component, the code still contains the archive.
+/// A build puts the archive at the very end, and only there can it be cut off. If another tool has
+/// since composed or extended the component, the archive is elsewhere, and stays in the returned
+/// code too.
 ///
 /// Parse the component's `Requirements` first, because that refuses components that are nested too
 /// deeply.
@@ -74,8 +75,8 @@ pub(super) fn with_index(archive: &[u8]) -> Result<Vec<u8>, CompileError> {
 /// would read the file's whole list of holes. That needs several times the list's size in memory.
 fn refuse_sparse_files(archive: &[u8]) -> io::Result<()> {
     let mut archive = tar::Archive::new(io::Cursor::new(archive));
-    // Ignore errors here. Raw entries disregard the sizes in PAX headers, so a valid archive can
-    // cause one. `list` finds the real errors.
+    // Ignore errors here. In raw mode, the crate `tar` disregards the sizes in PAX headers, so even
+    // a valid archive can cause an error. `list` finds the real errors.
     for entry in archive.entries_with_seek()?.raw(true).map_while(Result::ok) {
         if entry.header().entry_type().is_gnu_sparse() {
             let name = String::from_utf8_lossy(&entry.header().path_bytes()).into_owned();
@@ -212,8 +213,8 @@ mod tests {
         let mut header = tar::Header::new_gnu();
         header.set_entry_type(tar::EntryType::GNUSparse);
         header.set_size(0);
-        // The header announces a list of holes, but none follows. Reading it would fail
-        // differently.
+        // The header announces a list of holes, but none follows. An attempt to read that list
+        // would give another error than the one expected below.
         header.as_gnu_mut().unwrap().isextended = [1];
         header.set_cksum();
 

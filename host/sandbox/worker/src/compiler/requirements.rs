@@ -16,8 +16,9 @@ const MAX_LEAN_BYTES: usize = MIB;
 /// Maximum depth of nested components. Each level needs only a dozen bytes in the file, but twenty
 /// times that in the parser.
 const MAX_DEPTH: usize = 100;
-/// The engine stores a memory's initial content as an image, including the gaps in its data. This
-/// is its default limit for the image of a sparse memory, one that is mostly gaps.
+/// The engine stores a memory's initial content as an image, including the gaps in its data. A
+/// memory is *sparse* if it is mostly gaps. This is the engine's default limit for the image of
+/// such a memory.
 const MAX_SPARSE_IMAGE_BYTES: usize = 16 * MIB;
 /// All sparse images together may be this many times as large as their component.
 const MAX_IMAGE_RATIO: usize = 8;
@@ -38,8 +39,8 @@ pub(crate) struct Requirements {
     memories: u64,
     tables: u64,
     table_elements: u64,
-    /// Whether a nested component has a module. The counts may then be too low, because a part
-    /// that is defined once can be instantiated many times.
+    /// Whether a nested component has a module. The counts above may then be too low, because a
+    /// part that is defined once can be instantiated many times.
     is_composed: bool,
     /// Whether the outermost component exports `last-call`, with which an instance finishes its
     /// background work.
@@ -191,9 +192,10 @@ fn check_header(bytes: &[u8]) -> Result<(), &'static str> {
 /// always export `pumphouse:load/loader`, so this returns `None` for a component without that
 /// export.
 ///
-/// The bytes are the list of functions in the module with the most code. The code itself can't
-/// serve, because a JavaScript build writes its snapshot's addresses into a function. Mistaking one
-/// interpreter for another only costs time: the compiler looks up each function by its content.
+/// The bytes are the list of functions in the module with the most code. The code itself would
+/// differ between handlers with the same interpreter, because a JavaScript build writes the
+/// addresses of the handler's memory snapshot into one function. Mistaking one interpreter for
+/// another only costs time: the compiler looks up each function by its content.
 pub(crate) fn interpreter_functions(component: &[u8]) -> Option<&[u8]> {
     let mut has_interpreter = false;
     let mut max_code_bytes = 0;

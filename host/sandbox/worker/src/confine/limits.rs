@@ -12,8 +12,8 @@ pub(crate) const CAN_LIMIT_ADDRESS_SPACE: bool = !cfg!(target_vendor = "apple");
 pub(crate) fn lower_process_priority(niceness: i32) -> io::Result<()> {
     rustix::process::nice(niceness)?;
 
-    // If Linux schedules each session as a group, a priority counts only within the session. This
-    // sets the session's own priority.
+    // With its feature "autogroup", Linux schedules each session as a group, and a process's
+    // priority counts only within its session. This sets the session's own priority.
     if cfg!(target_os = "linux") {
         let _ = std::fs::write("/proc/self/autogroup", niceness.to_string());
     }

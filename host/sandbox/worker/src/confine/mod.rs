@@ -45,8 +45,9 @@ thread_local! {
 /// Calls `open` with a path that leads to the file, even in a confined process, and returns its
 /// result. This is needed because the engine can map a component only by its path.
 ///
-/// In a confined process, opening the path takes over the file's descriptor. If that hasn't
-/// happened, the file is returned too.
+/// A confined process can't really open the path. Its attempt returns the descriptor of `file`
+/// itself, which `open` then owns. If the descriptor wasn't taken over like this, `file` is
+/// returned too.
 pub(crate) fn with_path<T>(file: File, open: impl FnOnce(&str) -> T) -> (T, Option<File>) {
     let file = std::mem::ManuallyDrop::new(file);
     NEXT_FILE.set(Some(file.as_raw_fd()));

@@ -16,7 +16,7 @@ pub(super) const ALLOWED: WasmFeatures = WasmFeatures::WASM2
     .union(WasmFeatures::MULTI_MEMORY)
     .union(WasmFeatures::COMPONENT_MODEL);
 
-/// How much of a type section the host reads. A parsed type needs up to 32 times its size in
+/// How much of a type section `is_async` reads. A parsed type needs up to 32 times its size in
 /// memory.
 const MAX_TYPE_BYTES: usize = 1024 * 1024;
 

@@ -1,6 +1,6 @@
-//! Configures the wasmtime engines. One engine compiles components, and each of the others runs one
-//! kind of them, with a pool that has a slot for each instance. The values were measured, and
-//! docs/adr/0003 and 0014 say which ones matter.
+//! Configures the wasmtime engines. One engine compiles components. Each of the others runs one
+//! kind of component (a `Profile`), and has a pool with a slot for each instance. The settings were
+//! chosen by measuring, and docs/adr/0003 and 0014 say which ones matter.
 
 mod features;
 mod ticker;
@@ -36,9 +36,9 @@ const MAX_INSTANCE_STATE_BYTES: usize = 2 * 1024 * 1024;
 /// Compiles a component, or says why that is impossible. `functions` has compiled functions to
 /// reuse.
 ///
-/// The engine stores a memory's initial data as an image that all instances map. If the data is
-/// mostly gaps, it does so only up to `max_sparse_image_bytes`. Otherwise each instance copies the
-/// data.
+/// The engine stores a memory's initial data as an image that all instances map. But if the data is
+/// mostly gaps, and the image would be larger than `max_sparse_image_bytes`, each instance copies
+/// the data instead.
 pub(crate) fn compile(
     component: &[u8],
     max_sparse_image_bytes: u64,
@@ -90,11 +90,12 @@ fn compiler_config() -> Config {
         // Backtraces have no line numbers, because the engine would have to parse a guest's
         // debugging information for them.
         .wasm_backtrace_details(WasmBacktraceDetails::Disable)
-        // The engine's thread for Mach ports aborts the process if a signal such as SIGCHLD
-        // interrupts it. All engines of a process must agree on this setting.
+        // On macOS, catch traps with signals. The alternative, the engine's thread for Mach ports,
+        // aborts the process if a signal such as SIGCHLD interrupts it. All engines of a process
+        // must agree on this setting.
         .macos_use_mach_ports(false)
-        // Only debuggers of the host need this. Guests' backtraces work without it, and loading and
-        // unloading are faster.
+        // Only a debugger of the native code needs unwind information. Guests' backtraces work
+        // without it, and loading and unloading are faster.
         .native_unwind_info(false);
     config
 }

@@ -1,8 +1,8 @@
 //! Interrupts running WebAssembly code (guests) regularly, so that their deadlines can be checked
 //! and they can take turns.
 //!
-//! Each tick advances the engines' epoch. The thread ticks while a guest computes, and sleeps
-//! otherwise.
+//! Each tick advances the engines' epoch. A dedicated thread ticks while any guest computes, and
+//! sleeps otherwise.
 
 use std::future::poll_fn;
 use std::pin::Pin;

@@ -3,8 +3,8 @@
 //!
 //! The engine checks the time on entering a function or a loop. A hostile component can avoid both
 //! for minutes: it computes while it returns from a deep recursion, or it calls the host a million
-//! times without a loop. So this module adds checks after calls. Between two checks, no instruction
-//! then runs twice, and the component calls the host at most once.
+//! times without a loop. So this module adds checks after calls. With them, no instruction runs
+//! twice between two checks, and the component calls at most one imported function in between.
 
 use wasm_encoder::{BlockType, CodeSection, ComponentSectionId, Encode, InstructionSink, Section};
 use wasmparser::{
@@ -92,9 +92,10 @@ fn add_to_function(
 
     while !operators.eof() {
         let position = match operators.read_with_offset()? {
-            // A call to a function with a higher index needs no check. Every recursion also
-            // includes a call to the same or a lower index, and imports have the lowest. Skipping
-            // these calls saves most of the cost.
+            // A call to a function with a higher index gets no check, which saves most of the cost.
+            // That is safe: a recursion can't go only upwards, so it includes a call that does get
+            // a check. And imported functions have the lowest indexes, so calls to them always get
+            // one.
             (Operator::Call { function_index }, _) if u64::from(function_index) > index => continue,
             (Operator::Call { .. } | Operator::CallIndirect { .. }, _) => {
                 operators.original_position()

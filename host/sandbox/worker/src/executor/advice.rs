@@ -1,9 +1,9 @@
 //! Adds advice to a failed call's fault if the error shows a typical mistake.
 //!
-//! Most advice depends on the error texts of the handler's language, because the host can't see
-//! these mistakes in the functions that the handler calls. Standard libraries read all environment
-//! variables at once, a missing file is often expected, and Go simulates sockets without asking the
-//! host.
+//! Most advice depends on the error texts of the handler's language, because the handler's calls of
+//! imported functions don't show these mistakes. Standard libraries fetch all environment variables
+//! together, so the missing one is never asked for. A missing file is often expected. And Go
+//! simulates sockets inside the handler.
 
 use pumphouse_contract::lambda::LambdaTrigger;
 use pumphouse_contract::{Fault, FaultKind, MissingGrant};
@@ -80,7 +80,8 @@ const MISSING_SNS_RECORD: [&str; 9] = [
     "property 'MessageId' of undefined",
     "property 'Subject' of undefined",
     "property 'TopicArn' of undefined",
-    // Powertools' parsers. Pydantic's error is so long that it is cut before `Records.0.Sns`.
+    // Powertools' parsers. Pydantic's error is so long that it is cut before `Records.0.Sns`, so
+    // `Records.0.EventSource` is listed too.
     "Records.0.EventSource",
     "Records.0.Sns",
     "aws:sns",
@@ -176,8 +177,8 @@ fn has_quoted(text: &str, name: &str) -> bool {
 /// handler gets only an error code, so its own error can't explain that.
 pub(super) fn add_refusal(mut fault: Fault, refusal: Option<String>) -> Fault {
     if let Some(refusal) = refusal.filter(|refusal| !fault.detail.contains(refusal)) {
-        // For a missed deadline, put the refusal first. Clients retry until the deadline, so the
-        // usual advice to raise it rarely helps.
+        // For a missed deadline, put the refusal first. Clients retry a refused request until the
+        // deadline, so the usual advice to raise the deadline rarely helps.
         fault.detail = if fault.kind == FaultKind::Deadline {
             format!("the host refused a request: {refusal}; after that, {}", fault.detail)
         } else {

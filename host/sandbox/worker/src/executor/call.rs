@@ -70,9 +70,10 @@ impl Code {
         let has_returned =
             matches!(report.result, Ok(_) | Err(Fault { kind: FaultKind::Error, .. }));
         instance.end_call();
-        // An instance may be called again if the handler has returned, and its connections allow
-        // that. A spent instance gets no more messages, and is kept only for a last call, in which
-        // it finishes its background work.
+        // An instance is sound, and may be called again, if the handler has returned an outcome or
+        // an error, and can't have left a TCP connection in a bad state. A spent instance gets no
+        // more messages, and is kept only for a last call, in which it finishes its background
+        // work.
         let is_sound = !matches!(call.purpose, Purpose::LastCall(_))
             && has_returned
             && match &report.result {

@@ -3,8 +3,8 @@
 use pumphouse_protocol::common::escape;
 
 pub(super) const MAX_DETAIL_BYTES: usize = 600;
-/// Maximum size of an error's cause. Together with the error's message and the host's own words, it
-/// fits into a dead letter's description.
+/// Maximum size of an error's cause. It is small enough that the cause, the error's message and the
+/// text that the host adds all fit into a dead letter's description.
 const MAX_CAUSE_BYTES: usize = 300;
 /// A shortened text keeps this many bytes of its end, which has the file and line.
 const END_BYTES: usize = 100;

@@ -21,7 +21,8 @@ use crate::worlds::messaging::MessagesTooLarge;
 
 const MAX_NAME_BYTES: usize = 200;
 
-/// A backtrace of maximum length with at most this many different functions indicates a recursion.
+/// If a backtrace has all 32 frames, but at most 8 different functions, it probably shows a
+/// recursion.
 const MAX_RECURSION_FUNCTIONS: usize = MAX_BACKTRACE_FRAMES / 4;
 
 /// An invalid access above this address indicates a stack overflow. C and Rust put the stack at the
@@ -267,8 +268,9 @@ impl FaultContext<'_> {
     }
 }
 
-/// Whether the operating system failed while no guest code was running. A guest must not be able to
-/// blame the host, because the host's faults don't count towards `max_deliveries`.
+/// Whether the operating system failed while no guest code was running, which an error shows by
+/// having no WebAssembly backtrace. Such an error is the host's fault. A guest must not be able to
+/// cause one, because the host's faults don't count towards `max_deliveries`.
 fn is_system_error(error: &Error) -> bool {
     let is_from_system = error.is::<rustix::io::Errno>()
         || error.is::<std::io::Error>()

@@ -14,7 +14,7 @@ use super::Code;
 use crate::guest::{Guest, LogSink, Services, limit_handles};
 use crate::worlds::{Functions, LinkedComponent};
 
-/// An instance's memory may grow during this many calls without counting as a leak.
+/// During an instance's first calls, up to this many, growing memory doesn't count as a leak.
 const WARM_UP_CALLS: u32 = 10;
 
 const DURING_START_CHECK: &str =

@@ -92,7 +92,8 @@ impl Executor {
 
 impl Code {
     /// Waits until the engine's pool has room for a new instance. The host limits the instances
-    /// too, but it counts that of a cancelled call as gone before this process has dropped it.
+    /// too, but that isn't enough. When it cancels a call, it counts the call's instance as gone,
+    /// and may send the next call before this process has dropped that instance.
     pub(crate) async fn wait_for_room_in_pool(&self) -> Option<OwnedSemaphorePermit> {
         self.executor.pools.get(&self.profile)?.clone().acquire_owned().await.ok()
     }

@@ -26,8 +26,8 @@ impl Bundle {
         EMPTY.clone()
     }
 
-    /// Reads a file that starts with a [`BundleIndex`]. All the tenant's worker processes share the
-    /// file's position, so this reads at explicit offsets.
+    /// Reads a file that starts with a [`BundleIndex`]. Reads at explicit offsets, because all the
+    /// tenant's worker processes have copies of the same descriptor, and so share its position.
     pub(crate) fn read(file: std::fs::File) -> io::Result<Arc<Self>> {
         let mut length = [0; size_of::<u32>()];
         file.read_exact_at(&mut length, 0)?;

@@ -14,8 +14,8 @@ use crate::memory::InstanceMemory;
 
 pub(super) const PAGE_BYTES: u64 = 4_096;
 
-/// Maximum size of a temporary file. This matters only for a file with holes, because the
-/// instance's memory limit applies to its real content.
+/// Maximum size of a temporary file. This matters only for a file with holes, because the written
+/// pages count towards the instance's memory limit.
 const MAX_FILE_BYTES: u64 = 1 << 32;
 
 /// The most that one read returns, because a call's deadline can't interrupt a read.

@@ -25,8 +25,9 @@ pub(crate) fn variables<'a>(
         }
     }
     if let Some(account) = identity.and_then(|identity| identity.google.as_ref()) {
-        // Without this variable, Go's library probes the metadata server without the header that
-        // the server requires.
+        // If this variable is missing, Google's library for Go first tests whether there is a
+        // metadata server. That request lacks the header that the server requires. With the
+        // variable, the library skips the test.
         by_name.entry("GCE_METADATA_HOST").or_insert(GOOGLE_METADATA_HOST);
         if let Some(project) = account.project() {
             for name in PROJECT_VARIABLES {
@@ -37,7 +38,8 @@ pub(crate) fn variables<'a>(
     by_name.into_iter().filter(|(name, value)| can_be_variable(name, value)).collect()
 }
 
-/// The handler's own AWS region, or else the host's if the handler has a role.
+/// The AWS region in the handler's settings or secrets. If it has none there but has a role,
+/// returns the host's region.
 pub(crate) fn region<'a>(spec: &'a VersionSpec, identity: Option<&'a Identity>) -> Option<&'a str> {
     spec.grants.first_value(&REGION_VARIABLES).or_else(|| identity?.aws_region())
 }

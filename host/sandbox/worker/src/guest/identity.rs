@@ -16,8 +16,8 @@ use pumphouse_protocol::{IdentityData, VersionGrants};
 
 use super::redactor::Redactor;
 
-/// The variables for the Google project. Google's libraries read the first two. Functions for its
-/// older runtimes read the third.
+/// The variables for the Google project. Google's libraries read the first two. Functions that were
+/// written for Google's older runtimes read the third.
 pub(super) const PROJECT_VARIABLES: [&str; 3] =
     ["GOOGLE_CLOUD_PROJECT", "GCLOUD_PROJECT", "GCP_PROJECT"];
 const GOOGLE_REGION_VARIABLES: [&str; 2] = ["GOOGLE_CLOUD_REGION", "FUNCTION_REGION"];
@@ -113,8 +113,8 @@ impl Credentials {
             values.push(("AWS_SESSION_TOKEN", keys.session_token.as_str()));
         }
         for token in self.renewed.google_tokens.iter().chain(self.on_demand.tokens()) {
-            // Google pads some tokens with dots, and also accepts them without. So mask the part
-            // before the dots.
+            // Google pads some tokens with dots at the end, but also accepts them without the dots.
+            // So search logs for the part before the dots.
             values.push(("GOOGLE_TOKEN", token.value.trim_end_matches('.')));
         }
         self.redactor.store(Arc::new(Redactor::new(values)));

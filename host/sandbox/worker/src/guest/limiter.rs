@@ -7,8 +7,8 @@ use wasmtime::{Engine, ResourceLimiter};
 
 use crate::memory::InstanceMemory;
 
-/// The limit for all tables of an instance together. They don't count as its memory, and an element
-/// needs 8 bytes.
+/// The limit for all tables of an instance together. They need one because they don't count towards
+/// `limits.memory`. An element takes 8 bytes.
 const MAX_TOTAL_TABLE_ELEMENTS: u64 = MAX_LIMITS.table_elements;
 
 /// A request that exceeded a limit.
@@ -52,7 +52,8 @@ impl Limiter {
     }
 
     /// Interrupts the instance if it uses more memory than the host has reserved for it. Advancing
-    /// the epoch makes it yield immediately, before it fills more memory.
+    /// the engine's epoch makes the instance yield immediately, before it fills more memory. It
+    /// then waits until the host has reserved more.
     pub(crate) fn interrupt_above_allowance(&self) {
         if self.memory.exceeds_allowance()
             && let Some(engine) = &self.engine

@@ -163,8 +163,8 @@ impl GuestLog {
         self.state.lock().written_bytes
     }
 
-    /// How many bytes of a printed line are kept: enough for the visible part and a whole secret
-    /// that starts in it.
+    /// How many bytes of a printed line are kept until it is redacted. That is more than the log
+    /// will show, because a secret that starts in the shown part must be complete to be recognized.
     fn line_capacity(&self) -> usize {
         MAX_TAIL_LINE_BYTES + 1 + self.services.redactor.max_secret_len()
     }

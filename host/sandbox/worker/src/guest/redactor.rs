@@ -10,13 +10,14 @@ use arc_swap::ArcSwap;
 use pumphouse_contract::{Fault, Outcome};
 use pumphouse_protocol::{MIN_SECRET_BYTES, VersionGrants};
 
-/// A text is cut off after this many bytes. The search must be short, because a tenant chooses both
-/// the text and the secrets, and no other call can run on this thread meanwhile.
+/// If there are secrets to search for, a text is cut off after this many bytes. The search must be
+/// short, because a tenant chooses both the text and the secrets, and no other call can run on this
+/// thread meanwhile.
 const MAX_REDACTED_BYTES: usize = 32 * 1024;
 /// A text is also cut off after this many secrets, because each starts a new search.
 const MAX_MATCHES: usize = 64;
 
-/// Removes secrets from the texts that the host writes for a guest.
+/// Removes secrets from a handler's log lines, errors and rejections.
 ///
 /// It finds only the usual [`spellings`]. Secrets with several lines are matched line by line,
 /// because logs are written that way.

@@ -13,7 +13,8 @@ use tokio::task::coop;
 use crate::memory::InstanceMemory;
 
 /// This much memory for requests doesn't count towards `limits.memory`. A linear memory never
-/// shrinks, and an instance that has once reached its limit must still be able to send requests.
+/// shrinks, so without this, an instance that has once reached its limit could never send a request
+/// again.
 pub(super) const UNCOUNTED_REQUEST_BYTES: u64 = 4 * 1024 * 1024;
 
 /// A guest's requests and responses don't fit into the rest of its memory limit.
@@ -37,8 +38,9 @@ pub(crate) async fn run_with_requests<T>(
     tcp: &TcpConnections,
     memory: Arc<InstanceMemory>,
 ) -> wasmtime::Result<T> {
-    // Requests go first, so that the guest sees a response without another wake-up. If they use up
-    // Tokio's budget for the task, the guest goes first next time.
+    // Requests go first, so that the guest sees a response without another wake-up. Tokio limits
+    // how much I/O a task may do in one poll. If the requests use up that budget, the guest goes
+    // first next time, so that it isn't starved.
     let mut requests_go_first = true;
     poll_fn(|cx| {
         if requests_go_first {

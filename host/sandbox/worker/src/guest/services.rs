@@ -11,7 +11,8 @@ use super::redactor::Redactor;
 use crate::files::Bundle;
 use crate::schedule::ComputingCalls;
 
-/// The data that the host's functions need about a version of a handler. All its calls share this.
+/// The data about a version of a handler that the functions behind its imports need. All its calls
+/// share this.
 pub(crate) struct Services {
     pub(crate) spec: VersionSpec,
     pub(crate) digest: Arc<str>,

@@ -1,5 +1,5 @@
-//! The data that the host keeps in the wasmtime store of a guest, which is one instance of a
-//! handler's component. The functions that the guest imports work on this data.
+//! The data that the worker process keeps in the wasmtime store of a guest, which is one instance
+//! of a handler's component. The functions that the guest imports work on this data.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -22,7 +22,8 @@ use super::services::Services;
 use crate::files::FileSystem;
 use crate::schedule::{is_slice_over, record_yield};
 
-/// Maximum number of open handles, such as streams and pollables. Each uses memory of the host.
+/// Maximum number of open handles, such as streams and pollables. Each uses memory that doesn't
+/// count as the guest's.
 const MAX_HANDLES: usize = 1_024;
 /// Maximum number of handles in the engine, including those that a component creates for its own
 /// types.
@@ -32,7 +33,8 @@ const HANDLES_PER_MESSAGE: usize = 16;
 /// The most data that a guest that may publish or run SQL can pass to an imported function: 10 MiB,
 /// and room for the list of parameters. Other guests get `MAX_RESULT_BYTES`.
 ///
-/// The engine has one limit for all functions, so answers and log lines check their own size.
+/// The engine applies this one limit to all functions. Answers and log lines have the lower limit
+/// for every guest, so they also go through `check_result_size`.
 const MAX_EFFECT_BYTES: usize = 12 * 1024 * 1024;
 
 /// The longest name of a missing setting or secret that we keep. It needs a limit, because our copy
@@ -217,16 +219,16 @@ impl Guest {
         has_many_files || self.limiter.memory.is_running_out()
     }
 
-    /// Whether the guest holds more than half of its handles, or much memory through them. Between
-    /// calls, that is a leak.
+    /// Whether the guest holds more than half of the handles that it may have, or its HTTP requests
+    /// hold much memory. Between calls, that is a leak.
     pub(crate) fn holds_many_handles(&mut self) -> bool {
         self.table.iter_mut().count() > MAX_HANDLES / 2
             || self.requests.memory() > UNCOUNTED_REQUEST_BYTES
     }
 
     /// Whether the guest must yield so that its memory can be checked. It must if it exceeds what
-    /// the host has reserved for it, or if its requests use much memory. Both limits are enforced
-    /// only when the guest yields.
+    /// the host has reserved for it, or if its requests use much memory. That check runs only when
+    /// the guest yields.
     fn needs_memory_check(&self) -> bool {
         self.limiter.memory.exceeds_allowance() || self.requests.memory() > UNCOUNTED_REQUEST_BYTES
     }

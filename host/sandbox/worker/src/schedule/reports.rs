@@ -11,8 +11,8 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-/// The delay before a change is reported. It saves reports, because a short host call is over by
-/// then.
+/// The delay before a change is reported. A short host call is over by then, and so needs no
+/// report.
 const REPORT_DELAY: Duration = Duration::from_millis(5);
 
 /// How the tenant's calls wait. From this, the supervisor decides how many messages to receive.
@@ -83,15 +83,16 @@ impl ComputingCalls {
         self.count.load(SeqCst)
     }
 
-    /// Makes the next report have at least the current count. The reporting task runs on the same
-    /// threads as the calls, so it tends to run just after their queue has emptied, and would see
-    /// too few.
+    /// Makes the next report have at least the current count. The reporting task shares its threads
+    /// with the calls, so it tends to run only after the waiting calls have had their turn. The
+    /// count at that moment would be too low.
     pub(super) fn record_peak(&self) {
         self.peak.fetch_max(self.count(), SeqCst);
     }
 
-    /// Reports the count after each change. Does so even if the count is the same again, because
-    /// the supervisor adds each new call to its own number until the next report.
+    /// Reports the count after each change. Does so even if the count is the same as in the last
+    /// report. The supervisor adds each call that it starts to the last reported count, and only a
+    /// new report corrects that estimate.
     pub(crate) async fn report_changes(self: Arc<Self>, report: impl Fn(usize)) {
         loop {
             self.changed.notified().await;

@@ -8,14 +8,14 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::PollSemaphore;
 
-/// The most calls that may hold a permit for each thread. With more than one, a thread still has
-/// work when some of them start waiting for I/O.
+/// A call needs a permit to compute, and there are at most this many permits for each thread. With
+/// more than one, a thread still has work when a call starts waiting for I/O.
 const MAX_CALLS_PER_THREAD: usize = 4;
 /// How long a call computes before it gives way to another call of the same tenant. That is long
 /// compared with the cost of a switch, and short compared with a deadline.
 ///
-/// A call can give way only at a tick, which interrupts it every 5 ms. This is a little less, so
-/// that one full tick is enough.
+/// A call can give way only at a tick, which interrupts it every 5 ms. The quantum is a little
+/// shorter, so that a call that has computed from one tick to the next always gives way.
 const QUANTUM: Duration = Duration::from_millis(4);
 
 /// Why a call waits for a processor.

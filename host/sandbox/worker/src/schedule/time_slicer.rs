@@ -22,9 +22,10 @@ use super::run_queue::{LimitedBy, Permit, RunQueue};
 /// calls.
 const LATE_DIVISOR: u32 = 10;
 
-/// After this much processor time, a call no longer counts in [`ComputingCalls`]. New calls wait
-/// for the counted ones, to reuse their instances, and this call may never end. Starting an
-/// interpreter usually takes less time.
+/// After this much processor time, a call no longer counts in [`ComputingCalls`]. The supervisor
+/// lets new calls wait for the counted ones, to reuse their instances. Waiting for such a long call
+/// isn't worth it: it may never end, and starting another interpreter usually takes less than this
+/// time.
 const LONG_CALL: Duration = Duration::from_millis(250);
 
 /// A guest ignores ticks until it has had its thread for this long. Most calls end or wait for I/O
@@ -32,8 +33,8 @@ const LONG_CALL: Duration = Duration::from_millis(250);
 const MIN_SLICE: Duration = Duration::from_millis(2);
 
 /// When a call that has used this much processor time returns from a host call, it yields once, so
-/// that [`ComputingCalls`] counts it while it waits for a thread. For cheaper calls, the extra
-/// switch would be noticeable.
+/// that [`ComputingCalls`] counts it while it waits for a thread. Cheaper calls don't yield,
+/// because the extra switch would be a noticeable part of their cost.
 const EXPENSIVE_CALL: Duration = Duration::from_micros(500);
 
 thread_local! {
@@ -169,9 +170,10 @@ impl<'a> TimeSlicer<'a> {
             && let Some(computing_calls) = self.computing_calls
         {
             computing_calls.record_peak();
-            // Go to the back of the thread's queue, now counted as computing. Otherwise a backlog
-            // would consist of calls whose responses have arrived, but that still count as waiting
-            // in a host call. The supervisor would then keep starting instances.
+            // Go to the back of the thread's queue, now counted as computing. A call whose response
+            // has arrived counts as in a host call until it is polled. Without this yield, many
+            // such calls could wait for a thread unseen, and the supervisor would keep starting
+            // instances although the threads are busy.
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }

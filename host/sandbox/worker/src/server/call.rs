@@ -173,8 +173,8 @@ fn forward_shared_effects(invocation: &InvocationData, proxy: &CallProxy) -> Eff
     effects
 }
 
-/// Runs a call, and sends its buffered log lines whenever it yields or waits. The last lines are
-/// sent in one write with its answer.
+/// Runs a call, and sends its buffered log lines whenever it yields or waits. The lines that remain
+/// at its end are sent in the same write as its answer.
 async fn flush_at_yields<F: Future>(
     connection: &SupervisorConnection,
     mut call: Pin<&mut F>,

@@ -9,8 +9,9 @@ use tokio::runtime::{Builder, Runtime};
 use crate::executor::Executor;
 
 /// Number of tasks that a thread polls before it checks timers, I/O and the guests that yielded
-/// when they were interrupted. With Tokio's default of 61, those would wait behind about two
-/// hundred short calls.
+/// when they were interrupted. With Tokio's default of 61, such a guest would wait behind about two
+/// hundred short calls, because Tokio may run up to three newly spawned tasks after each task that
+/// it counts.
 const EVENT_INTERVAL: u32 = 4;
 
 const THREAD_NAME: &str = "pumphouse-guest";

@@ -172,8 +172,8 @@ pub(super) fn add_other_drafts(
     Ok(linker)
 }
 
-/// Explains why a component didn't link. Names the version as the cause if the failing import is
-/// another draft than ours, or from a newer WASI.
+/// Explains why a component didn't link. Names the version as the cause if the failing import is a
+/// different draft of an interface than the one that we implement, or comes from a newer WASI.
 pub(super) fn explain_link_error(error: &wasmtime::Error) -> Incompatibility {
     let text = format!("{error:#}");
     // The linker quotes the import first, and then the function or resource.
@@ -281,8 +281,9 @@ fn detect_world(exports: &[&str]) -> Result<World, Incompatibility> {
     }
 }
 
-/// Refuses an export that only another release of Pumphouse would call. Its author relies on those
-/// calls, so ignoring it would be a silent failure. Exports for other hosts do no harm.
+/// Refuses an export that only another release of Pumphouse would call. The component's author
+/// expects it to be called, so ignoring it would be a silent failure. Exports for other hosts do no
+/// harm.
 fn check_export(name: &str) -> Result<(), Incompatibility> {
     let export = Interface::parse(name);
     if let Some(optional) = [LOADER, LAST_CALL, BATCH].iter().find(|it| it.name == export.name) {
@@ -383,8 +384,9 @@ impl<'a> Interface<'a> {
         matches!(self.versions()?, Versions::Wasi).then_some(WASI_0_2)
     }
 
-    /// Whether the engine links the two versions: they have the same major version, or the same
-    /// minor version before 1.0. A pre-release is compatible only with itself.
+    /// Whether the engine treats the two versions as compatible. From 1.0 on, they need the same
+    /// major version, as 1.0.0 and 1.9.0. Before that, they need the same minor version, as 0.2.0
+    /// and 0.2.6. A pre-release is compatible only with itself.
     fn is_compatible(&self, other: Interface<'_>) -> bool {
         self.version == other.version
             || release_line(self.version)

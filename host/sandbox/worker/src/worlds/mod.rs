@@ -110,8 +110,8 @@ impl Functions {
         let function = function.typed::<(u32,), (Result<(), String>,)>(&*store)?;
         match function.call_async(store, (time_limit.as_millis().try_into()?,)).await {
             Ok((result,)) => Ok(result.map_err(HandlerError)?),
-            // Exiting with status 0 counts as success, because programs often end their hook for
-            // SIGTERM like this.
+            // Exiting with status 0 counts as success. A last call runs the program's hook for
+            // SIGTERM, and such hooks often end with an exit.
             Err(error) if matches!(error.downcast_ref(), Some(I32Exit(0))) => Ok(()),
             Err(error) => Err(error),
         }
@@ -171,7 +171,8 @@ impl LinkedComponent {
         Ok(())
     }
 
-    /// Passes messages to the guest and returns its outcomes, whose number may be wrong.
+    /// Passes messages to the guest and returns its outcomes. The caller must check that there is
+    /// one for each message.
     pub(crate) async fn call(
         &self,
         functions: Functions,

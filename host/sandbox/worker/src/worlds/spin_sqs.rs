@@ -29,8 +29,8 @@ pub(crate) async fn call(
     invocation: &Invocation,
 ) -> wasmtime::Result<Result<Outcome, String>> {
     let Ok(body) = str::from_utf8(&invocation.message.body) else {
-        // Don't pass the message without its body: the guest could take it for an empty one and
-        // delete it.
+        // Spin's interface has only text bodies. Reject the message instead of passing it without
+        // its body, because the guest could take it for an empty one and delete it.
         let description = "the body is not UTF-8, but the handler accepts only text".to_owned();
         return Ok(Ok(Outcome::Reject(Rejection { reason: Reason::Unacceptable, description })));
     };
@@ -50,7 +50,8 @@ pub(crate) async fn call(
     })
 }
 
-/// The queue's attributes, named as in Spin, followed by the sender's.
+/// The message's attributes: first those that SQS would add, named as in Spin, and then the
+/// sender's.
 fn attributes(invocation: &Invocation) -> Vec<types::MessageAttribute> {
     let message = &*invocation.message;
     let system = [

@@ -24,8 +24,8 @@ use super::{Capability, Versions};
 use crate::files::{self, Entry, File, FileSystem};
 use crate::guest::Guest;
 
-/// The time of folders and bundled files: the start of 2000. Zip files can't store times before
-/// 1980.
+/// The time of folders and bundled files: the start of 2000. It isn't 1970, because a handler may
+/// put them into a zip file, which can't store times before 1980.
 const FIXED_TIME: Duration = Duration::from_secs(946_684_800);
 
 pub(super) const CAPABILITY: Capability =
@@ -150,7 +150,8 @@ fn stat(entry: &Entry) -> DescriptorStat {
         }
     };
 
-    // Files must not offer a finer clock than the guest has.
+    // The guest's clocks have whole milliseconds, so that it can't time the processor's caches. A
+    // file's time must not give it a finer clock.
     let modified = truncate_to_millis(modified);
     let time = Some(Datetime { seconds: modified.as_secs(), nanoseconds: modified.subsec_nanos() });
     DescriptorStat {

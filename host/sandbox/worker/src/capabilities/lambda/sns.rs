@@ -1,9 +1,9 @@
 //! Turns a message into the record that a Lambda function gets from SNS:
 //! <https://docs.aws.amazon.com/lambda/latest/dg/with-sns.html>.
 //!
-//! SNS delivers to an SQS queue either raw, or inside a JSON envelope. The source unpacks an
-//! envelope, and passes its fields on as headers. A field that is unknown gets a made-up value, a
-//! stand-in.
+//! SNS delivers to an SQS queue either raw, or inside a JSON envelope. The host unpacks an envelope
+//! when it receives the message, and passes its fields on as headers. A field that is unknown gets
+//! a made-up value, a stand-in.
 
 use std::collections::BTreeMap;
 
@@ -21,8 +21,8 @@ use crate::capabilities::event_fields::{
 
 // Event parsers require valid URLs, so the stand-ins use a domain that no server has.
 const STAND_IN_CERTIFICATE: &str = "https://pumphouse.invalid/certificate.pem";
-// These two are used even if the real values are known. The SNS subscription belongs to the queue,
-// and a function must not be able to end it.
+// These two are used even if the real values are known. The real ones would identify the SNS
+// subscription that fills the queue, and a function must not be able to end that subscription.
 const STAND_IN_UNSUBSCRIBE_URL: &str = "https://pumphouse.invalid/unsubscribe";
 const STAND_IN_SUBSCRIPTION: &str = "00000000-0000-0000-0000-000000000000";
 
@@ -32,9 +32,10 @@ pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
     let raw_queue = source_queue(call).filter(|queue| !queue.is_enveloped);
     let raw_topic = raw_queue.and_then(|queue| queue.topic.as_deref());
 
-    // Refuse an envelope if the source is configured for raw delivery. The source may never have
-    // checked how SNS delivers, and that can change while it runs. But accept the envelope of
-    // another topic, because a publisher may forward those as its own messages.
+    // If the source is configured for raw delivery but the body is an envelope, the configuration
+    // is wrong, so refuse the message. The host may never have checked the SNS subscription, and
+    // its setting can change later. But accept an envelope that names another topic than the
+    // configured one, because a publisher may forward such envelopes as its own messages.
     if raw_queue.is_some()
         && let Some(arn) = topic_of_envelope(body)
         && raw_topic.is_none_or(|topic| arn == topic || arn.rsplit(':').next() == Some(topic))

@@ -66,7 +66,8 @@ fn system_attributes(call: &Invocation) -> BTreeMap<&str, String> {
         let reported = metadata.system_attributes.iter();
         attributes.extend(reported.map(|(name, value)| (name.as_str(), value.clone())));
     } else if let Some(trace) = message.headers.text(AWS_TRACE_HEADER) {
-        // A redriven or forwarded message has no system attributes, but carries this one as a
+        // A dead letter that was handed back to its handler has no system attributes, and neither
+        // has a message that was forwarded to another broker. They carry this attribute as a
         // header.
         attributes.insert(AWS_TRACE_HEADER, trace.to_owned());
     }

@@ -9,8 +9,8 @@ use super::check_sizes;
 use super::wit::collation::{Host, Options, Sensitivity};
 use crate::guest::Guest;
 
-/// Maximum size of each text. It is lower than for hashes, because comparing is much slower, and
-/// the host can't interrupt it at the call's deadline.
+/// Maximum size of each text. It is lower than for hashes, because comparing is much slower, and a
+/// call's deadline can't interrupt native code.
 const MAX_TEXT_BYTES: usize = 32 * 1024;
 const MAX_LOCALE_BYTES: usize = 100;
 
@@ -65,8 +65,8 @@ fn compare(options: &Options, first: &str, second: &str) -> Result<i8, String> {
 
 fn has_too_many_marks(text: &str) -> bool {
     let classes = icu_normalizer::properties::CanonicalCombiningClassMap::new();
-    // Three Tibetan vowel signs have the combining class 0, like letters, but each stands for two
-    // marks.
+    // Three Tibetan vowel signs have the combining class 0, like letters. But each decomposes into
+    // two accents (combining marks), so they count as accents too.
     let is_mark = |letter| classes.get_u8(letter) != 0 || "\u{f73}\u{f75}\u{f81}".contains(letter);
     let mut runs = text.split(|letter| !is_mark(letter));
     !text.is_ascii() && runs.any(|marks| marks.chars().count() > MAX_COMBINING_MARKS)

@@ -1,8 +1,8 @@
 //! PBKDF2, scrypt and HKDF, for handlers in interpreted languages.
 //!
-//! The handler chooses the cost of PBKDF2 and scrypt, and the host can't interrupt its own
-//! functions. So we offer only short steps. The handler's runtime runs the loops and holds scrypt's
-//! table, so that `limits.cpu` and `limits.memory` apply to them.
+//! The handler chooses the cost of PBKDF2 and scrypt, and a call's deadline can't interrupt native
+//! code. So this module offers only short steps of them. The handler's runtime runs the loops and
+//! holds scrypt's table, so that `limits.cpu` and `limits.memory` apply to them.
 
 use ring::{hkdf, hmac};
 use salsa20::SalsaCore;

@@ -1,8 +1,8 @@
 //! Does work in native code that is too slow in a handler's interpreter: text, URLs, hashes, keys,
 //! signatures and encryption.
 //!
-//! The host enforces deadlines by interrupting WebAssembly code, but it can't interrupt these
-//! functions. So each one limits the size of its input.
+//! A call's deadline interrupts only WebAssembly code, and not these functions. So each one limits
+//! the size of its input.
 
 mod aes;
 mod collation;

@@ -1,7 +1,7 @@
 //! Signatures with RSA and elliptic curves.
 //!
-//! The host can't interrupt these functions, but `ring` bounds their work: it signs with RSA keys
-//! of at most 4,096 bits, and verifies with keys of at most 8,192.
+//! A call's deadline can't interrupt these functions, but `ring` bounds their work: it signs with
+//! RSA keys of at most 4,096 bits, and verifies with keys of at most 8,192.
 
 use ring::rand::SystemRandom;
 use ring::signature::{

@@ -14,7 +14,7 @@ const MAX_URL_BYTES: usize = 32 * 1024;
 /// needs quadratic time for an international host name.
 const MAX_AUTHORITY_BYTES: usize = 2 * 1024;
 
-/// These have an authority even without `//`.
+/// URLs with these schemes have an authority even without `//`.
 const SPECIAL_SCHEMES: [&str; 6] = ["http", "https", "ws", "wss", "ftp", "file"];
 
 impl Host for Guest {
@@ -42,7 +42,7 @@ impl Host for Guest {
         }
         let Ok(mut url) = Url::parse(&url) else { return Ok(None) };
 
-        // The standard ignores invalid values.
+        // The URL standard says to ignore an invalid value, so errors are dropped.
         match part {
             Part::Protocol => quirks::set_protocol(&mut url, &value).unwrap_or_default(),
             Part::Username => quirks::set_username(&mut url, &value).unwrap_or_default(),

@@ -36,8 +36,8 @@ pub fn has_seccomp() -> bool {
     io::Error::last_os_error().raw_os_error() == Some(libc::EFAULT)
 }
 
-/// Closes all descriptors except the standard three. The host may have got some from its own parent
-/// that stay open in every child.
+/// Closes all descriptors except the standard three. The host may have inherited descriptors
+/// without close-on-exec, which would then be open here too.
 #[expect(unsafe_code, reason = "closes descriptors that have no owner")]
 fn close_inherited_files() -> io::Result<()> {
     let entries = fs::read_dir(OPEN_FILES)?.flatten();

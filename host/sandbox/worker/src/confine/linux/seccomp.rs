@@ -62,8 +62,8 @@ const ALWAYS_ALLOWED: &[i64] = &[
 /// The `ioctl` with which the engine finds the memory pages that an instance has changed.
 const PAGEMAP_SCAN: i32 = 0xC060_6610_u32.cast_signed();
 
-/// Only clock ids below this are allowed. Higher ones, as unsigned numbers, would read the clocks
-/// of other processes.
+/// Only clock ids below this are allowed. The clocks of other processes have negative ids, which
+/// the filter sees as very large numbers.
 const MAX_CLOCKS: i32 = 16;
 
 /// The system calls that are allowed only with certain values of one argument. Each entry has the
@@ -115,8 +115,9 @@ fn apply_filters() -> seccompiler::Result<()> {
     let abort = SeccompRule::new(vec![to_itself, compare(2, Eq, libc::SIGABRT)?])?;
     allowed.insert(libc::SYS_tgkill, vec![abort]);
 
-    // The second filter gives the emulated calls an error, but the first one's trap takes
-    // precedence. The list of allowed calls must come last, because it forbids adding filters.
+    // The first filter traps the emulated calls. The second refuses everything that isn't in
+    // `allowed`, including those calls, but the kernel prefers a trap to an error. The second
+    // filter must come last, because it also forbids adding filters.
     add_filter(without_conditions(emulate::CALLS), SeccompAction::Trap, SeccompAction::Allow)?;
     add_filter(allowed, SeccompAction::Allow, SeccompAction::Errno(libc::ENOSYS.cast_unsigned()))
 }
