@@ -15,7 +15,8 @@ pub trait Catalog: Send + Sync {
     /// All rejection destinations, sorted by name.
     fn destinations(&self) -> Vec<DestinationInfo>;
 
-    /// Opens a destination for reading. Fails if reading could lose messages (D-5).
+    /// Opens a destination for reading. Fails if it has a dead-letter policy itself. Each read
+    /// counts as a delivery, so that policy could move the messages away (D-5).
     fn open_reader<'a>(
         &'a self,
         name: &'a str,
@@ -34,8 +35,8 @@ pub trait Catalog: Send + Sync {
     fn target(&self, subscription: &str) -> Option<Target>;
 
     /// Opens a subscription's source, so that a redrive can publish to it. Fails if the broker
-    /// reports other readers of the source, who would get the message too, or if it can't tell
-    /// (D-1).
+    /// reports other readers of the source, because they would get the message too. Also fails if
+    /// the broker can't say whether there are any (D-1).
     fn open_publisher<'a>(
         &'a self,
         subscription: &'a str,

@@ -29,8 +29,8 @@ pub(crate) const PAGE_SIZE: usize = 1_000;
 pub(crate) const NO_ROOM: &str = "the host has no room for its message; select fewer dead letters \
     and add --scan, or free space in host.state";
 
-/// Divides the host's memory to give the size of `Context::bookkeeping`. All passes together may
-/// use that quarter, and a single pass half of it.
+/// `Context::bookkeeping` gets a quarter of the host's memory, for all passes together. A single
+/// pass may use half of that quarter.
 const BOOKKEEPING_DIVISOR: u64 = 4;
 
 /// The result of a step that needs a broker or the index. An error ends the job or the pass.
@@ -69,7 +69,7 @@ impl Context {
         }
     }
 
-    /// The tenant whose subscriptions use a destination, unless there are several.
+    /// The tenant whose subscriptions use a destination. `None` if several tenants use it.
     pub(crate) fn tenant_of(&self, destination: &DestinationInfo) -> Option<String> {
         if destination.has_several_tenants {
             return None;
@@ -102,8 +102,9 @@ impl Context {
         filter: &Filter,
         with_matches: &HashSet<String>,
     ) -> Vec<DestinationInfo> {
-        // Sometimes no destination outside `with_matches` can match: missing dead letters exist
-        // only in the index, and all dead letters of a group (same cause) are in one destination.
+        // In two cases, no destination outside `with_matches` can match. A filter for missing dead
+        // letters selects only from the index. And a group (dead letters with the same cause) never
+        // spans destinations, so one match shows where all of them are.
         let is_located = filter.missing || (filter.group.is_some() && !with_matches.is_empty());
         let may_match = |subscription: &String| {
             let has_handler =

@@ -99,8 +99,9 @@ impl Job {
         if self.progress.stopping.is_cancelled() { None } else { allowed }
     }
 
-    /// Waits until the rate limit lets the next dead letter start. This spaces them evenly, because
-    /// [`Job::wait_for_round`] admits a whole group at a time, and slightly early.
+    /// Waits until the rate limit lets the next dead letter start. [`Job::wait_for_round`] admits
+    /// several dead letters at a time, and slightly early. This second wait spaces their starts
+    /// evenly.
     pub(crate) async fn wait_for_rate(&self) {
         if let Some(rate_limiter) = &self.rate_limiter {
             rate_limiter.wait_to_call().await.start_call();

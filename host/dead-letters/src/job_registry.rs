@@ -53,9 +53,10 @@ impl JobRegistry {
 
     /// Records a job's end. Forgets older jobs to make room, and returns their ids.
     ///
-    /// A job displaces only jobs of the same tenant and the same sort: real redrives and discards
-    /// (*actions*), or dry runs and scans. So a dry run never displaces an action, whose results
-    /// can't be produced again. Only [`MAX_TOTAL_BYTES`] can displace any job.
+    /// There are two sorts of jobs. *Actions* really redrive or discard, while dry runs and scans
+    /// don't. A job displaces only older jobs of the same tenant and the same sort. So a dry run
+    /// never displaces an action, whose results can't be produced again. Only [`MAX_TOTAL_BYTES`]
+    /// can displace any job.
     pub(crate) fn finish(&mut self, job: &Arc<Progress>) -> Vec<String> {
         self.running.retain(|other| other.id != job.id);
         self.ended.push(job.clone());

@@ -45,7 +45,8 @@ impl<'a> DestinationLock<'a> {
     }
 
     /// Whether the job has used up its turn and another job waits. The turn starts at the first
-    /// call, so a job makes progress even if reading the destination takes longer than a turn.
+    /// call of this method, not when the lock is acquired. So a job makes progress even if reading
+    /// the destination takes longer than a turn.
     pub(crate) async fn is_turn_over(&self) -> JobResult<bool> {
         let now = Instant::now();
         let ends_at = *self.turn_ends_at.lock().get_or_insert(now + TURN);
@@ -58,8 +59,8 @@ impl<'a> DestinationLock<'a> {
         Ok(!matches!(self.keys.lock(&self.next_key).await?, LockResult::Granted(_)))
     }
 
-    /// The store's lock. Each write to the index of dead letters takes it, and fails if it has
-    /// expired.
+    /// The store's lock. Pass it with each write to the index of dead letters, which fails if the
+    /// lock has expired.
     pub(crate) fn key_lock(&self) -> &KeyLock {
         &self.lock
     }

@@ -54,8 +54,9 @@ impl<'a> Plan<'a> {
     }
 }
 
-/// The ids of the indexed dead letters whose rejection times are later than the job's start. They
-/// existed before the job, but were rejected by a host whose clock is ahead.
+/// The ids of the dead letters that are already in the index, although their rejection times are
+/// later than the job's start. A host whose clock is ahead has rejected them. The job skips later
+/// rejections, but must not skip these.
 async fn find_dated_ahead(context: &Context, job: &Job) -> JobResult<HashSet<String>> {
     let (since, missing) = (Some(job.started_at), job.request.filter.missing);
     let filter = Filter { since, missing, ..Filter::default() };
@@ -75,8 +76,9 @@ async fn find_dated_ahead(context: &Context, job: &Job) -> JobResult<HashSet<Str
 /// The matches that the index has for a filter.
 #[derive(Default)]
 struct Matches {
-    /// The destinations in the configuration, which are the only ones that a job can read. In any
-    /// other destination, a dead letter that was resolved but not removed has to stay.
+    /// The destinations in the configuration, which are the only ones that a job can read. So a job
+    /// ignores a `Resolved` dead letter in any other destination: it was already redriven or
+    /// discarded, and the job couldn't remove it.
     configured: HashSet<String>,
     /// The destinations with matching dead letters.
     destinations: HashSet<String>,

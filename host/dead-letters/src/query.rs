@@ -66,7 +66,7 @@ async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Su
     let groups = context.index.groups(query_for(context, filter));
     let (groups, mut entry_counts) = try_join(groups, context.index.counts()).await?;
 
-    // Count the resolved entries last, because that needs the number of waiting ones.
+    // Count the `Resolved` entries last, because their arm below needs the number of waiting ones.
     entry_counts.sort_by_key(|entries| entries.state == EntryState::Resolved);
     for EntryCount { destination, state, count: entries, .. } in entry_counts {
         let count = counts.entry(destination).or_insert_with_key(new_count);
@@ -74,7 +74,8 @@ async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Su
             EntryState::Waiting if count.is_configured => count.indexed += entries,
             EntryState::Waiting | EntryState::Missing => count.missing += entries,
             // These were redriven or discarded, but their removal wasn't confirmed, so they may be
-            // gone. Count only as many as the broker has in addition to the waiting ones.
+            // gone. Count only as many as the broker's depth leaves room for. With a depth of 10
+            // and 8 waiting entries, at most 2 count.
             EntryState::Resolved => {
                 let unknown = count.depth.map(|depth| depth.saturating_sub(count.indexed));
                 count.indexed += entries.min(unknown.unwrap_or(entries));
@@ -86,8 +87,9 @@ async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Su
     let mut total: u64 = groups.iter().map(|group| group.count).sum();
     let mut with_matches: HashSet<_> = groups.iter().map(|it| it.destination.clone()).collect();
     if groups.len() == MAX_GROUPS {
-        // The index may have omitted groups, so count the matches separately. That count can be
-        // lower than the sum of the groups, if a job has just removed some. Use the higher number.
+        // The list of groups may have been cut off, so count the matches separately. That count can
+        // be lower than the sum of the groups, if dead letters were removed between the two
+        // requests. Use the higher number.
         let matches = context.index.count_matches(query_for(context, filter)).await?;
         total = total.max(matches.values().sum());
         with_matches.extend(matches.into_keys());

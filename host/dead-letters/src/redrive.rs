@@ -143,7 +143,8 @@ impl<'a> Redriver<'a> {
     }
 
     /// Checks that the subscription `name` may get the dead letter. Any program with access to the
-    /// destination can write the metadata, so it must agree with the configuration (D-3).
+    /// destination can write a dead letter's metadata, so the metadata must agree with the
+    /// configuration (D-3).
     async fn check_target(
         &self,
         letter: &DeadLetter,
@@ -183,10 +184,12 @@ impl<'a> Redriver<'a> {
         Ok(target)
     }
 
-    /// Looks for the message's mark in the handler's database, and fails in two cases (T-7). If
-    /// there is a mark, the call would be skipped, so `--with-body` would have no effect. If there
-    /// is none, although the handler's transaction `is_committed`, the redrive would apply it
-    /// twice.
+    /// Looks for the message's mark in the handler's database, and refuses the redrive in two cases
+    /// (T-7):
+    /// - There is a mark, and the operator gave `--with-body`. The mark makes the host skip the
+    ///   call, so the new body would have no effect.
+    /// - The handler's transaction is committed (`is_committed`), but there is no mark. The redrive
+    ///   would apply the transaction twice, so it needs `--force`.
     async fn check_mark(
         &self,
         pump: &Pump,
@@ -404,11 +407,13 @@ fn recipients<'a>(
     chosen: Option<&'a [String]>,
 ) -> Recipients<'a> {
     match (chosen, entry.handler.as_deref()) {
-        // The store records by message id which handlers are done with a message, and the redrive
-        // skips those. If Pumphouse rejected the message, the rejecting handler counts as done
-        // under the original id, and would be skipped. So use the dead letter's id then. If a
-        // broker moved the message, no handler has rejected it, so the records under the original
-        // id still apply.
+        // The store records which handlers are done with a message, and the redrive skips those.
+        // `id` says under which id to look them up.
+        //
+        // If Pumphouse rejected the message, the rejecting handler counts as done under the
+        // original id, and would be skipped. So the first arm uses the dead letter's id instead. If
+        // a broker's own policy moved the message, no handler has rejected it. So the second arm
+        // uses the original id.
         (Some(handlers), _) if is_dead_letter(&message.headers) => {
             Recipients::Named { handlers, id: &entry.id }
         }

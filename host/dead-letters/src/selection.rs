@@ -12,9 +12,9 @@ pub(crate) struct Selection<'a> {
     /// The ids of the dead letters that the index already had at the job's start, although their
     /// rejection times are later. They come from hosts whose clocks are ahead.
     pub(crate) dated_ahead: HashSet<String>,
-    /// Those of the filter's ids that identify a dead letter in the index. A filter can also name
-    /// the id of an original message. But these ids are never compared with message ids, because a
-    /// sender could choose such an id to get its message selected.
+    /// Those of the filter's ids that identify a dead letter in the index. The filter's other ids
+    /// are compared with the ids of the original messages, but these never are. Otherwise a sender
+    /// could give its message the id of a dead letter, and the job would select that message too.
     pub(crate) known_ids: HashSet<String>,
 }
 

@@ -24,8 +24,8 @@ impl IndexingSink {
         let Some(metadata) = rejection else { return };
         let now = metadata.timestamp;
 
-        // A broker's limit on headers may have cut the rejection metadata down to `kept` fields.
-        // The index gets all of them.
+        // If the broker allows too few headers, only the first `kept` fields of the rejection
+        // metadata were published. The index gets all fields.
         for (name, value) in (RejectionMetadata { kept: usize::MAX, ..metadata }).pairs() {
             headers.set(name, value);
         }

@@ -27,8 +27,9 @@ use super::coverage::Coverage;
 use super::gap::{Gap, InitialDepth};
 use crate::selection::Selection;
 
-/// The maximum number of dead letters in a *round*, whose members are processed concurrently. It
-/// also limits how many are redriven twice after a crash.
+/// The maximum number of dead letters in a *round*, whose members are processed concurrently. A
+/// crash can interrupt a whole round, so this is also the most dead letters that may then be
+/// redriven twice.
 const MAX_ROUND_SIZE: usize = 32;
 
 /// Roughly the bytes that a pass keeps for each entry of the index, in addition to its ordering key.
@@ -52,11 +53,13 @@ pub(super) struct Checklist<'a> {
     /// Whether the broker can count the destination's messages.
     reports_depth: bool,
 
-    // `gap` uses the remaining fields to decide whether the pass may have overlooked dead letters.
-    /// Whether a discard has kept dead letters, because they appeared only after others were
-    /// removed.
+    // The method `gap` uses the remaining fields to decide whether the pass may have overlooked
+    // dead letters.
+    /// Whether a discard has left some matching dead letters in place, because the broker delivered
+    /// them only after others were removed. See `must_keep_newly_visible`.
     has_kept_newly_visible: bool,
-    /// Whether a discard has kept dead letters, because the index didn't list them.
+    /// Whether a discard has left some matching dead letters in place, because the index didn't
+    /// list them. See `must_keep_unindexed`.
     has_kept_unindexed: bool,
     /// Whether a waiting dead letter wasn't found.
     has_missing: bool,
@@ -285,8 +288,9 @@ impl<'a> Checklist<'a> {
     }
 
     /// How many dead letters from the front of `queue` may be processed concurrently. It is at
-    /// least 1. The round ends before a second dead letter of the same ordering group, and before
-    /// one whose subscription allows no further concurrent call (`max_calls`).
+    /// least 1. A round has at most one dead letter of each ordering group. It also ends when it
+    /// has as many dead letters as the next one's subscription allows concurrent calls
+    /// (`max_calls`).
     pub(super) fn round_size(
         &self,
         queue: &[Entry],
@@ -410,8 +414,10 @@ impl<'a> Checklist<'a> {
     }
 
     /// Whether a discard by filter must keep this dead letter, because the index didn't list it at
-    /// the start, so no export has saved it. This applies only if the broker can't count its
-    /// messages, because an export can then miss dead letters without reporting an error.
+    /// the start. An operator may export dead letters before discarding them, and an export has
+    /// only those in the index. If the broker can count its messages, an incomplete export reports
+    /// an error. If it can't, the operator gets no warning, so this rule applies only to such
+    /// brokers.
     fn must_keep_unindexed(&self, entry: &Entry) -> bool {
         !self.reports_depth
             && self.discards_by_filter()

@@ -113,6 +113,7 @@ fn read_all(pass: &mut Checklist<'_>, text: &str) {
 
 #[test]
 fn a_received_dead_letter_is_processed_removed_or_leased() {
+    // The job, the dead letters that arrive, those to process now, and those only to remove.
     for (command, received, ready, leftovers) in [
         ("redrive", "1 k2", "1 k2", ""),
         ("redrive 2", "1 2", "2", ""),
@@ -242,6 +243,8 @@ fn a_job_for_missing_dead_letters_needs_only_the_index() {
 
 #[test]
 fn a_discard_by_filter_keeps_what_no_dry_run_can_have_shown() {
+    // `k2` arrives only after `k1` is removed. A dry run removes nothing, so it can have shown `k2`
+    // only if the index lists it.
     for (command, indexed, ready) in [
         ("discard", "", ""),
         ("discard", "k2", "k2"),
@@ -331,6 +334,8 @@ fn a_pass_says_why_it_may_not_have_seen_everything() {
     use InitialDepth::{Unanswered, Unsupported};
     let counted = |messages| InitialDepth::Counted { messages, at: START };
 
+    // `depth` is the broker's count of its messages before the pass, and `recount` its count
+    // afterwards. A `Gap` is a reason to doubt that the pass has seen every dead letter.
     for (command, indexed, received, depth, recount, expected) in [
         ("scan", "", "1 2", counted(2), None, None),
         ("scan", "", "1", counted(2), Some(2), Some(Gap::Leased)),
@@ -340,9 +345,9 @@ fn a_pass_says_why_it_may_not_have_seen_everything() {
         ("scan", "k2", "k1", counted(2), None, None),
         // The first count was out of date.
         ("scan", "", "1", counted(2), Some(1), None),
-        // Message 6 was rejected after the first count, so it can't be the second message that was
-        // counted. In the next case, the redrive has removed message 1, so the recount found
-        // another.
+        // The broker counted two messages at time 5. Message 6 was rejected later, so one of those
+        // two is still unseen. In the case after that, the redrive has removed message 1, so the
+        // one message in the recount is also unseen.
         ("scan", "", "1 6", counted(2), Some(3), Some(Gap::Leased)),
         ("redrive", "", "1", counted(2), Some(1), Some(Gap::Leased)),
         ("redrive 1", "", "1", counted(2), None, None),

@@ -29,9 +29,11 @@ pub(super) enum Gap {
     /// The pass ran out of memory to keep track of the dead letters. If it has removed some,
     /// repeating the job gets further.
     TooMany { has_removed_some: bool },
-    /// A discard has kept dead letters that appeared only after it had removed others.
+    /// A discard has left some dead letters in place, because the broker delivered them only after
+    /// others were removed. The operator can't have seen them in a dry run.
     KeptNewlyVisible,
-    /// A discard has kept dead letters that the index didn't list at the start.
+    /// A discard has left some dead letters in place, because the index didn't list them at the
+    /// start. An earlier export may lack them.
     KeptUnindexed,
     /// The index lists dead letters that the broker didn't deliver.
     Missing,

@@ -22,9 +22,9 @@ pub(super) struct PassMemory {
 }
 
 impl PassMemory {
-    /// Registers the pass with both budgets. Bodies count against the host's memory for messages,
-    /// which is reached through the pump of any subscription that uses the destination. If no such
-    /// pump runs, only [`MAX_BYTES`] limits them.
+    /// Registers the pass with both budgets. Bodies count against the host's memory for messages.
+    /// Every running subscription has a handle to that budget, so this takes it from one that uses
+    /// the destination. If none of those runs, only [`MAX_BYTES`] limits the bodies.
     pub(super) fn new(context: &Context, destination: &DestinationInfo) -> Self {
         let pump = destination.subscriptions.iter().find_map(|it| context.catalog.target(it)?.pump);
         let bodies = pump.map(|it| it.subscription().message_memory.add_holder());

@@ -209,9 +209,10 @@ impl<'a> Pass<'a> {
 
         let result = self.read_all(&mut reader, &mut timer, depth).await;
 
-        // Clear the flag if this pass has succeeded and released its messages, and no old lease can
-        // be left. A complete pass without a filter has waited for every dead letter in the index,
-        // including those that old leases hid.
+        // Clear the flag if this pass has succeeded, has released its own messages, and no old
+        // lease can be left. Old leases are over once their time has passed. They also count as
+        // over after a complete pass without a filter, because that pass has waited for every dead
+        // letter in the index, including the hidden ones.
         let has_waited_for_all =
             self.job.request.filter.selects_all() && !self.must_stop() && !self.is_partial;
         let are_old_leases_over = has_waited_for_all || timer.are_old_leases_over(Instant::now());

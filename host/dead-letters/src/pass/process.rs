@@ -67,7 +67,7 @@ impl Pass<'_> {
 
     /// Reserves memory for the messages of a round. Returns how many of `entries` fit together.
     async fn reserve_round(&self, entries: &[Entry]) -> JobResult<usize> {
-        // Only a redrive reads the messages, and a single one always fits.
+        // Only a redrive reads the messages. A single message is always allowed, whatever its size.
         if self.redriver.is_none() || entries.len() == 1 {
             return Ok(entries.len());
         }
@@ -121,9 +121,10 @@ impl Pass<'_> {
         Ok(resolution)
     }
 
-    /// Whether the job is `discard --missing`, which only deletes entries of the index. Such a job
-    /// must not set them to `Resolved`. If the broker delivered one of the messages after all, the
-    /// next job would remove it as a leftover, although the operator has only asked to delete its
+    /// Whether the job is `discard --missing`, which only deletes entries of the index. They belong
+    /// to dead letters that an earlier job didn't find in the destination. Such a job must not set
+    /// them to `Resolved`, because the broker may deliver one of the messages after all. The next
+    /// job would then remove it as a leftover, although the operator has only asked to delete its
     /// entry.
     fn is_discard_of_missing(&self) -> bool {
         self.checklist.is_index_only() && self.is_discard()

@@ -28,8 +28,9 @@ const FIXED_LEASE: Duration = Duration::from_mins(5);
 /// The most messages in one receive. They stay in memory until the store's index has copied them.
 const MAX_BATCH: usize = 32;
 /// The first guess at a message's size, on brokers where one receive can return several messages
-/// with the same ordering key. The usual guess is so large that the first receive asks for one
-/// message. On such a broker, that message's lease would hide all later messages with its key.
+/// with the same ordering key. A receive asks for as many messages as fit in memory, and the usual
+/// first guess is so large that it asks for only one. On these brokers, that message's lease would
+/// then hide all later messages with its key. A smaller guess gets several of them together.
 const FIRST_SIZE_WITH_SHARED_KEYS: usize = 1 << 20;
 
 const LEASE_SETTINGS: LeaseSettings = LeaseSettings {
@@ -50,8 +51,9 @@ pub(super) struct Reader<'a> {
     /// The messages that were received and not removed, by the dead letter's id.
     leased: HashMap<String, LeasedMessage>,
     next_sequence: usize,
-    /// A guess at the size of the next messages, which decides how many a receive asks for. It is
-    /// the size of the largest recent message. Each receive of smaller messages halves it at most.
+    /// A guess at the size of the next messages, which decides how many a receive asks for. After
+    /// each receive, it becomes the size of the largest message received, or half of the previous
+    /// guess if that is more.
     expected_size: usize,
 }
 
@@ -174,9 +176,10 @@ impl<'a> Reader<'a> {
 
     /// Reads a message's rejection metadata, and gives it the id that it has in the index.
     async fn identify(&self, message: Message, delivery: &Delivery) -> DeadLetter {
-        // A job skips dead letters that were rejected after its start. So a message without any
-        // time gets the job's start time: with the current time, every job would skip it. A message
-        // that was redriven does get the current time, because this job may have just sent it.
+        // A job skips dead letters that were rejected after its start. If a message without any
+        // time got the current time, every job would skip it. So it gets the job's start time
+        // instead. The exception is a message that was redriven before. This job may just have sent
+        // it, so it gets the current time, and is skipped.
         let is_undated = message.published_at.is_none()
             && !is_dead_letter(&message.headers)
             && message.headers.text(names::REDRIVE_COUNT).is_none();
@@ -190,10 +193,11 @@ impl<'a> Reader<'a> {
             letter.entry.is_undecodable = true;
         }
 
-        // A broker sets `position` if senders choose the message ids, so two messages may have the
-        // same id and body. Tell them apart by an id that is derived from all fields. Dead letters
-        // that Pumphouse wrote keep the usual id. They are recognized by their rejection metadata,
-        // or because the index already has them.
+        // An entry's id normally comes from the message's id and body. On some brokers, senders
+        // choose the message ids, so two messages may agree in both. Those brokers set `position`.
+        // There, derive the entry's id from all of the message's fields. Dead letters that
+        // Pumphouse wrote keep the normal id. They are recognized by their rejection metadata, or
+        // because the index already has them.
         let senders_choose_ids = delivery.position.is_some();
         let may_share_id = senders_choose_ids && !is_dead_letter(&letter.message.headers);
         if may_share_id && !self.is_indexed(&letter.entry.id).await {

@@ -119,6 +119,7 @@ async fn d_3_a_message_that_no_handler_got_goes_to_those_that_match() {
 
     let filter = Filter { handler: Some("acme/*".into()), ..Filter::default() };
     let results = two.host.results(JobRequest { filter, ..job(redrive(), &[]) }).await;
+    // Results come in the order in which they finish. `Failed` is that of "for nobody".
     assert_eq!((results, two.calls()), (vec![Handled, Failed, Handled], [2, 1]));
 }
 
@@ -188,6 +189,8 @@ async fn d_3_a_moved_message_skips_a_named_handler_that_is_known_to_be_done() {
 
 #[tokio::test]
 async fn d_3_new_names_replace_only_those_that_no_longer_exist() {
+    // The operator always names the subscription `work` and the handler `stock`. `old` stands for a
+    // name that the configuration no longer has, and `other` for another tenant.
     for (rejected_by, result, calls) in [
         ("work/acme/old@0", Handled, [0, 1]),
         ("old/acme/old@0", Handled, [0, 1]),

@@ -329,7 +329,8 @@ pub(crate) struct Traffic {
     pub(crate) largest_receive: usize,
     /// The most messages that one request has removed.
     pub(crate) largest_removal: usize,
-    /// Each of the next requests to remove or release messages fails with the next of these errors.
+    /// A queue of errors. Each request to remove or release messages takes the first one, and fails
+    /// with it.
     pub(crate) failures: VecDeque<SettleFailure>,
 }
 

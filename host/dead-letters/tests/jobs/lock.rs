@@ -25,8 +25,8 @@ pub(crate) fn any_lock() -> KeyLock {
     KeyLock::new(key, 0, || ())
 }
 
-/// Wraps the real store, and reports every lock as lost after `commits_left` commits. A job commits
-/// each time that it confirms its lock.
+/// Wraps the real store, and reports every lock as lost after `commits_left` commits. A job calls
+/// `commit` each time that it confirms its lock.
 pub(crate) struct ExpiringLocks {
     inner: Arc<dyn KeyStore>,
     commits_left: AtomicUsize,
@@ -119,8 +119,10 @@ async fn a_pass_that_has_lost_its_lock_calls_publishes_and_removes_nothing() {
 async fn a_job_for_one_dead_letter_does_not_forget_the_leases_of_a_dead_host() {
     let host = Host::start().await;
     let entry = host.reject(None, "a").await;
-    // Sets the flag that a dead host leaves behind, and returns its previous value. Only a job for
-    // all dead letters may clear the flag early, because only it waits for all hidden messages.
+    // A host that dies during a job leaves a flag in the index, which says that its leases may
+    // still hide messages. This sets the flag, and returns its previous value. Only a job for all
+    // dead letters may clear the flag before those leases end, because only that job waits for all
+    // hidden messages.
     let mark_as_leased =
         async || host.index.set_leased(&any_lock(), "dead".into(), true).await.unwrap();
     mark_as_leased().await;

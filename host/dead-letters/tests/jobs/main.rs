@@ -161,6 +161,8 @@ async fn d_7_a_blocked_dead_letter_is_redriven_once_and_removed_later() {
 
     assert_eq!(host.results(job(redrive(), &[&second])).await, [NotRemoved]);
     assert_eq!(host.results(job(redrive(), &[&second])).await, [NotRemoved]);
+    // So far, `second` was handled from the index's copy, but couldn't be removed: it has the same
+    // ordering key as `first`, so the queue doesn't deliver it until `first` is gone.
     let both = job(Operation::Discard, &[&first, &second]);
     assert_eq!(host.results(both).await, [Discarded, Removed]);
     assert_eq!(host.results(job(redrive(), &[&second])).await, [NotFound]);
@@ -210,8 +212,8 @@ async fn the_copies_from_a_removed_destination_are_missing_and_can_be_erased_wit
     assert_eq!((summary.total, former.is_configured, former.missing), (0, false, 1));
     assert_eq!(host.service.list(filter.clone(), None, 9).await.unwrap().entries[0].id, entry.id);
 
-    // A redrive is refused, because the queue may only have been renamed, and still have the
-    // message.
+    // A redrive of the index's copy is refused. The queue may only have been renamed, and may still
+    // have the message, which could then be redriven a second time.
     assert_eq!(host.results(for_missing(redrive())).await, [Failed]);
     assert_eq!(host.results(for_missing(Operation::Discard)).await, [Discarded]);
     assert_eq!(host.service.get(entry.id).await.unwrap(), None);

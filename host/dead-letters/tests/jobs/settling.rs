@@ -12,6 +12,8 @@ use crate::redrive;
 
 #[tokio::test]
 async fn a_dead_letter_whose_removal_fails_is_released_and_not_redriven_again() {
+    // The broker's errors for the successive attempts to remove the message. A job makes at most
+    // three attempts.
     for (failures, result, detail) in [
         (vec![Retry, Retry], Handled, "by acme/work"),
         (vec![Refused], NotRemoved, "still in its destination"),
@@ -61,9 +63,10 @@ async fn a_failed_release_tells_the_next_pass_to_wait_unless_the_lease_is_gone()
 
 #[tokio::test]
 async fn a_pass_receives_and_redrives_only_as_many_as_fit_in_memory() {
-    // A pass may use a sixteenth of this memory: 204,000 bytes. Two messages fit, so a receive asks
-    // for two. A redrive reads the copies in the store's index, which count 3 KiB more each, so
-    // only one at a time is redriven and removed.
+    // The argument is the size of the host's memory, of which one pass may use a sixteenth: 204,000
+    // bytes. Two messages of 100,000 bytes fit, so a receive asks for two. A redrive reads the
+    // copies in the store's index, which count 3 KiB more each. Two of those don't fit, so only one
+    // at a time is redriven and removed.
     let memory = MessageMemory::new(16 * 204_000);
     let host = Host::start_with(|subscription| subscription.message_memory = memory).await;
     for number in 0..20 {

@@ -2,6 +2,9 @@
 //! instance starts with the code and the settings that the change would give the handler. Only then
 //! does the change reach the store, and so all hosts. A failed start must not prevent a rollback,
 //! so a rollback is stored first and checked afterwards.
+//!
+//! In the store, each handler has a *history*: its settings, and a numbered *entry* for each
+//! deployment and rollback.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -154,9 +157,10 @@ impl Deployer {
 
     /// Writes a change to the store, and returns the new history.
     ///
-    /// The write goes on if the client disconnects, so that every change is logged. This also keeps
-    /// a tenant from filling the store by disconnecting after each copy of a component: the store
-    /// removes unused components only when a history changes.
+    /// The write goes on if the client disconnects, so that every change is logged. That also
+    /// protects the store. The component is copied to the store before the history changes, and the
+    /// store removes unused components only when a history changes. If a disconnect could cancel
+    /// the work between those two steps, a tenant could fill the store with unused components.
     async fn store(&self, proposal: Proposal) -> Result<History> {
         let services = self.services.clone();
         run_to_end(async move {
@@ -187,8 +191,8 @@ impl Proposal {
         self.request.apply(&mut after, Timestamp(0))?;
 
         match activator.check_start_ignoring_batches(version, &after.settings).await {
-            // Missing values don't refuse the change, because the tenant may be setting exactly
-            // those values.
+            // Accept the change if the handler only lacks settings or secrets, because the tenant
+            // may be setting exactly those.
             Ok(()) | Err(ComponentError::MissingGrants(_)) => Ok(()),
             Err(error @ ComponentError::NotStarted(_)) => {
                 // If the version doesn't start with the current settings either, accept the change.
@@ -224,7 +228,8 @@ async fn check_rollback(
     let activator = &handler.activator;
     let check = async {
         let error = activator.check_start(version, settings).await.err()?;
-        // If the version starts once batches aren't required, they are its only problem.
+        // Check again without requiring support for batches. If that passes, the lack of that
+        // support is the version's only problem.
         if activator.needs_batches()
             && activator.check_start_ignoring_batches(version, settings).await.is_ok()
         {

@@ -15,8 +15,8 @@ use crate::subscriptions::subscription::SubscriptionState;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a slow start may keep the host unready. Without this limit, one tenant's slow handler
-/// could block a rolling update. By default, Kubernetes reports a rolling update as failed after
-/// twice this time.
+/// could block a rolling update. It is half of the ten minutes after which Kubernetes, by default,
+/// reports a rolling update as failed.
 const MAX_START_TIME: Duration = Duration::from_mins(5);
 
 /// Returns a function that reports the readiness. The function never touches the disk, because
@@ -45,8 +45,8 @@ pub(crate) fn watch(services: Services) -> ReadinessCheck {
 }
 
 /// A shared store counts as failed only if this host has never learned which subscriptions are
-/// paused. Otherwise an outage of the store would make all hosts unready together, although they
-/// keep working.
+/// paused, because the host starts none until it knows. Any other outage of a shared store doesn't
+/// count. It would make all hosts unready together, although they keep working.
 fn has_store_failed(services: &Services) -> bool {
     match services.store.cluster {
         Some(_) => services.pumps.pauses_unknown_because().is_some(),

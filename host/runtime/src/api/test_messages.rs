@@ -40,8 +40,8 @@ impl TestPublisher {
         if !subscription.allow_test_messages {
             return Err(TestMessageError::NotAllowed(subscription.name.clone()));
         }
-        // This source holds dead letters, so a redrive could take the test message from the source
-        // to another subscription.
+        // This subscription reads a dead-letter queue. A test message in that queue would look like
+        // a dead letter, and a redrive could give it to another subscription.
         if subscription.reads_dead_letters {
             return Err(TestMessageError::Unsuitable("it holds dead letters"));
         }

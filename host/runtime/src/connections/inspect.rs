@@ -20,9 +20,9 @@ use super::{Connections, Endpoints};
 
 const MAX_CONCURRENT_SUBSCRIPTIONS: usize = 16;
 
-/// `check --connect` compares how long the retries of a failing message last with our backoff, and
-/// with the queue's visibility timeout as the delay. It warns if the second time is more than this
-/// many times as long as the first.
+/// A queue's previous consumer may have waited for the visibility timeout between retries, while we
+/// use our backoff. `check --connect` warns if that consumer kept retrying more than this many
+/// times as long as we would: for example, 50 minutes against our 10.
 const MAX_RETRY_TIME_RATIO: u32 = 4;
 
 /// What the brokers reported about one subscription.

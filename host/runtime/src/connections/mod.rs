@@ -167,7 +167,8 @@ impl Connections {
         self.depth_with_sink(source, &OnceCell::new()).await
     }
 
-    /// Like [`Self::depth`], but caches the sink in `sink`, so later calls skip the queue's lookup.
+    /// Like [`Self::depth`]. The request goes through a sink that publishes to the source. This
+    /// method caches that sink in `sink`, so that later calls needn't open it again.
     pub(crate) async fn depth_with_sink(
         &self,
         source: &SourceConfig,
@@ -177,7 +178,7 @@ impl Connections {
         sink.get_or_try_init(|| self.publisher(source)).await.ok()?.depth().await.ok()?.messages
     }
 
-    /// Whether the broker's own policy moves a source's messages to a destination.
+    /// Whether the broker's own dead-letter policy moves a source's messages to a destination.
     pub(crate) async fn moves_messages(&self, source: &SourceConfig, to: &Endpoint) -> bool {
         let Ok(connection) = self.connect(&source.endpoint).await else { return false };
         connection.moves_messages(source, to).await

@@ -79,12 +79,13 @@ pub(crate) async fn open_all(
     attempts
 }
 
-/// Completes the description of a subscription, which `configured` has from the configuration
-/// alone, with what the broker has reported. The warnings about delivery limits and retention (F-2,
-/// F-3 and F-7) are based on the result.
+/// Adds what the broker has reported to `configured`, which describes the subscription from the
+/// configuration alone. The warnings about delivery limits and retention (F-2, F-3 and F-7) are
+/// based on the result.
 ///
-/// The open source decides whether deliveries are counted, not the configuration, because the
-/// broker's real dead-letter policy may differ from the configured one.
+/// Some brokers count deliveries only if the source has a dead-letter policy, and the real policy
+/// may differ from the configured one. So if the broker has reported whether it counts deliveries,
+/// that answer overrides the configuration.
 pub(crate) fn with_broker_info(
     configured: &SubscriptionInfo,
     subscription: &Subscription,

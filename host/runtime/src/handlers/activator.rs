@@ -43,8 +43,8 @@ pub(crate) enum Code<'a> {
     File(&'a Path),
     /// An upload. It is fetched from the store unless this host's disk has it.
     Upload(&'a Component),
-    /// An upload that a rollback has chosen. The compiler reads this upload ahead of waiting
-    /// deployments.
+    /// An upload that a rollback has chosen. It goes ahead of waiting deployments in the compiler's
+    /// queue.
     Rollback(&'a Component),
     /// The version that the handler ran before a reload.
     BeforeReload(&'a LoadedVersion),
@@ -55,8 +55,8 @@ pub(super) enum Purpose {
     /// The handler's file or history names this code. The code gets the tenant's current settings.
     Wanted,
     /// The code only stands in until the wanted code is ready, so it never replaces a running
-    /// version. If the tenant's current settings belong to other code, the stand-in gets the
-    /// settings in this variant.
+    /// version. If the tenant's current settings belong to another version, the stand-in gets the
+    /// settings that this variant holds instead.
     StandIn(Arc<Settings>),
 }
 
@@ -129,15 +129,15 @@ impl Activator {
                     && Some(old.version.digest()) == digest =>
             {
                 match self.start_predecessor().await {
-                    // The wanted code is the predecessor's, but the host may have lost the compiled
-                    // form. The component's file still exists, so compile it again.
+                    // The wanted code is the same as before the reload, but the host couldn't reuse
+                    // it. It may have lost the compiled code, so compile the component again.
                     Err(ComponentError::Host(_)) => self.change(code, Purpose::Wanted).await,
                     result => result,
                 }
             }
             Some(old) if self.can_stand_in(&old) => self.change_with_stand_in(code).await,
-            // No code can stand in, so messages wait for the wanted code. A predecessor that has
-            // lost a grant might fail every message.
+            // No code can stand in, so messages wait for the wanted code. Either there is no
+            // predecessor, or it has lost a grant or a value, and so might fail every message.
             Some(_) | None => self.change(code, Purpose::Wanted).await,
         }
     }
@@ -230,8 +230,9 @@ impl Activator {
     }
 
     /// Like `check_start`, but doesn't require that the version takes batches. Use it for a version
-    /// that was accepted earlier, which may be older than its subscription's `batch`. The messages
-    /// of such a version can still run alone. The sandbox calls this check `check_restart`.
+    /// that was accepted earlier, perhaps before `batch` was added to its subscription. Such a
+    /// version still works, with a separate call for each message. The sandbox calls this check
+    /// `check_restart`.
     pub(crate) async fn check_start_ignoring_batches(
         &self,
         version: &PreparedVersion,

@@ -75,8 +75,9 @@ pub(crate) fn set_tenants<'a>(
 ) {
     for name in names {
         let mut limits = config.tenants.get(name).map(|tenant| tenant.limits).unwrap_or_default();
-        // Always set the limit. The sandbox's own default differs between its pools of instances,
-        // so `status` couldn't show that default as one number.
+        // Set the limit on instances even if the tenant has configured none. The sandbox's own
+        // default differs between its pools of instances, so `status` couldn't show it as one
+        // number.
         limits.instances = Some(config.tenant_concurrency(name));
         sandbox.set_tenant(name, limits);
     }
@@ -117,8 +118,8 @@ impl HandlerLoader {
 
     /// Loads these handlers concurrently. If a component can't be used, its handler keeps the
     /// earlier version or has no version yet. If a secret can't be read, its handler waits for the
-    /// secret. Fails if the configuration of any handler is wrong, or would stop a handler that
-    /// works. The error names all such handlers.
+    /// secret. But if that handler works now, loading fails instead, so that a reload doesn't stop
+    /// it. The error names all such handlers.
     pub(crate) async fn load(
         &self,
         config: &Config,

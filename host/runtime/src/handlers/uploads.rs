@@ -254,9 +254,9 @@ impl Task {
     }
 
     /// If the wanted version can't be loaded after a restart, runs the version that ran last on
-    /// this host. Without the restart, the host would have kept that version too. Does nothing if
-    /// the history no longer has that version, because it may belong to a tenant that was erased
-    /// meanwhile.
+    /// this host. That matches a running host, which also keeps its version if a new one can't be
+    /// loaded. Does nothing if the history no longer has that version, because it may belong to a
+    /// tenant that was erased meanwhile.
     async fn fall_back_from(&mut self, failed: &Digest) {
         let UploadFollower { activator, folder, .. } = &*self.follower;
         if !activator.has_earlier_code()

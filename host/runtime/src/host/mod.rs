@@ -178,9 +178,10 @@ impl Host {
         tracing::error!("state folder removed or replaced: stopping");
     }
 
-    /// Stops receiving, and waits up to `host.shutdown_timeout` for running calls, for dead-letter
-    /// jobs, and for the last call in which each instance finishes its background work. Then closes
-    /// the connections. The result says whether all messages were settled.
+    /// Stops receiving, and waits for running calls and dead-letter jobs. Each instance then gets a
+    /// last call, in which it finishes its background work. All of that may take up to
+    /// `host.shutdown_timeout`. Then closes the connections. The result says whether all messages
+    /// were settled.
     pub async fn stop(&self) -> Stopped {
         self.services.registry.closing.cancel();
         let _changing = self.changing.lock().await;

@@ -38,9 +38,11 @@ pub(crate) fn check_canary_is_safe(config: &Config, name: &str) -> Result<(), De
         return Err(DeploymentError::CanaryWithManualTransactions);
     }
 
-    // A handler's outgoing messages are published after its transaction is committed. If a new
-    // destination keeps failing, a canary gives up on publishing. Its outgoing messages then
-    // survive only in the mark, and a subscription writes marks only if it has `deduplicate`.
+    // A handler's outgoing messages are published after its transaction is committed. If a canary
+    // publishes to a new destination that keeps failing, the host gives up, although the
+    // transaction stays committed. A redrive can still publish the messages, but only if the
+    // transaction has saved them in its *mark*, the row that records the handled message. A
+    // subscription writes marks only if it has `deduplicate`.
     if handler.grants.database.is_none() || handler.grants.publish.is_empty() {
         return Ok(());
     }

@@ -45,8 +45,9 @@ const ENTRIES: [&str; 19] = [
 pub fn make_private(state: &Path) {
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
 
-    // The cache keeps its write permissions. If other users could write to the cache, its compiled
-    // code can't be trusted, and the sandbox needs the permissions to notice that.
+    // Don't remove the write permissions of the cache. If other users have been able to write to
+    // it, its compiled code can't be trusted. The sandbox detects that from those permissions, so
+    // removing them would hide the problem.
     let entries = ENTRIES.map(|name| (name, OTHERS)).into_iter().chain([("cache", OTHERS_READ)]);
     for (name, permissions) in entries {
         let path = state.join(name);

@@ -35,7 +35,8 @@ impl AdminToken {
     pub(crate) fn open(host: &Host, address: SocketAddr) -> Result<Self> {
         let secret = match &host.admin_token {
             Some(secret) => {
-                // The commands must not find the token of an earlier start.
+                // Remove any token that an earlier start has generated, so that commands don't use
+                // it.
                 let _ = fs::remove_file(host.state.join(TOKEN_FILE));
                 secret.clone()
             }

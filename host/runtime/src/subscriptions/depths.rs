@@ -97,8 +97,8 @@ async fn watch(
             }
             (Ok(Ok(reported)), None) => {
                 // The broker moves messages to this queue without the host. They reach the store's
-                // index of dead letters only when a job scans the queue. So an empty index doesn't
-                // mean that the queue is empty.
+                // index of dead letters only when a job scans the queue. So if the index supplies a
+                // count of 0, don't report it: the queue may still have messages.
                 let depth = complete(reported).await;
                 let depth = if depth.messages == Some(0) { reported } else { depth };
                 metrics.set_native_depth(&subscription, depth);

@@ -128,8 +128,8 @@ impl Membership {
 
     /// Writes new holds to the store, and never returns.
     ///
-    /// Drops a hold that can't be stored. The other hosts then keep calling the handler, until it
-    /// asks for a hold there too.
+    /// Drops a hold that can't be stored. Each other host then keeps calling the handler, until the
+    /// handler asks for a hold on that host too.
     pub(crate) async fn send_holds(&self, cluster: &dyn Cluster) {
         loop {
             self.has_new_holds.notified().await;

@@ -11,8 +11,9 @@ use crate::error::{Error, Result};
 use crate::state_folder::last_known::{LastKnownFile, StoredPause};
 
 /// A subscription is paused if the store, its configuration or `run --paused` says so. A pause from
-/// the configuration or the flag counts as the operator's, so a tenant can't end it. It applies
-/// until the operator pauses or resumes the subscription with a command.
+/// the configuration or the flag counts as the operator's, so a tenant can't end it. Such a pause
+/// applies until the operator's next `pause` or `resume` command for the subscription, which
+/// replaces it.
 #[derive(Default)]
 pub(crate) struct KnownPauses {
     /// The pauses in the store's last answer. `None` if the store has never answered, and the host
@@ -162,6 +163,7 @@ impl KnownPauses {
             // has got since.
             if !is_first {
                 self.set_locally(subscription, *is_paused, *by);
+                // A pause on this host that the store doesn't have yet still applies.
                 if let Some(&by) = self.unsaved.get(subscription)
                     && !self.forbids(subscription, by)
                 {
@@ -267,7 +269,8 @@ mod tests {
             pauses.set_locally("work", is_paused, Operator);
             pauses.record_failed_write("work", is_paused, Operator);
 
-            // In the first case, an earlier resume has reached the store late.
+            // After the failed pause, the store reports a resume: an earlier command that reached
+            // it late. After the failed resume, the store still has the old pause.
             pauses.merge_from_store(&if is_paused { answer(false, 2) } else { answer(true, 1) });
             assert!(pauses.is_paused("work"));
             assert_eq!(pauses.unsaved().len(), usize::from(is_paused));

@@ -88,8 +88,8 @@ impl Registry {
         *self.config_digest.lock() = digest;
     }
 
-    /// Adds a subscription that has no pump yet. If a subscription with the same name exists,
-    /// retires it.
+    /// Adds a subscription whose *pump*, which receives its messages and calls its handlers, hasn't
+    /// started yet. If a subscription with the same name exists, retires it.
     pub(crate) fn insert(&self, subscription: &Subscription) -> Arc<SubscriptionState> {
         let Subscription { name, paused, .. } = subscription;
         let mut pauses = self.pauses.lock();
@@ -127,8 +127,9 @@ impl Registry {
 
     /// Lets a subscription finish its messages in the background, however long that takes.
     fn retire(&self, subscription: &Arc<SubscriptionState>) {
-        // Collect the counts now. The replacement uses the same counters, but may belong to another
-        // tenant, whose charts would then show these outcomes.
+        // Add the subscription's outcomes to the charts now. Its replacement takes over the same
+        // counters, but may belong to another tenant. If they were read later, that tenant's charts
+        // would show these outcomes.
         (self.collect_counts)(subscription);
         subscription.retire();
         self.retired.lock().push(subscription.clone());

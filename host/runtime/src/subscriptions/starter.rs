@@ -52,8 +52,9 @@ const DATABASE_TIMEOUT: Duration = Duration::from_secs(30);
 /// this must be shorter than the ten seconds after which `docker stop` kills the host.
 const RECEIVE_WAIT: Duration = Duration::from_secs(8);
 /// How much longer than its wait for messages a receive may take before the pump gives up on it.
-/// This is shorter than every broker's own timeout, so that a request without an answer counts as a
-/// receive timeout.
+/// For example, a receive that waits 8 s for messages must answer within 13 s. This margin is
+/// shorter than every broker's own timeout, so the pump's timer fires first, and a request without
+/// an answer counts as a receive timeout.
 const RECEIVE_MARGIN: Duration = Duration::from_secs(5);
 
 /// Changes a subscription before its pump starts.
@@ -71,7 +72,8 @@ pub(crate) struct PumpFactory {
     pub(crate) indexed_depths: Arc<IndexedDepths>,
     pub(crate) tail: Arc<Tail>,
     pub(crate) customize: Option<Customize>,
-    /// Locked while a message is handled that may have crashed the host before (C-17).
+    /// Locked during the call for a *suspect*: a message that may have crashed the host before. So
+    /// only one suspect runs at a time (C-17).
     pub(crate) suspect_lock: Arc<tokio::sync::Mutex<()>>,
     /// The subscriptions for which the host has already warned that `max_deliveries` has no effect
     /// (F-3).
@@ -282,8 +284,9 @@ impl Starter {
         let pumphouse_config::Subscription { name, tenant, unmatched, .. } = &self.state.config;
         let scope: Arc<str> = format!("{tenant}/{name}").into();
 
-        // If a reload has removed a handler, don't rely on the store to show that. The old pump may
-        // still be saving that handler's states.
+        // Ask the store only if this host hasn't itself seen a reload remove a handler. The store
+        // may not show that removal yet, because the old pump may still be saving the handler's
+        // states.
         let may_have_lost_binding =
             self.state.has_lost_binding() || self.store_has_removed_handler(&scope).await;
         Routing {
@@ -400,8 +403,8 @@ impl Starter {
     ) -> Option<BindingSettings> {
         let Self { state, factory, active } = self;
         let config = active.config.handlers.get(handler)?;
-        // The scope keeps this binding's entries in the store, such as its marks, apart from the
-        // entries of other bindings.
+        // The scope separates this binding's rows in the store, such as its records of handled
+        // messages, from those of other bindings.
         let scope: Arc<str> = format!("{}/{}/{handler}", state.config.tenant, self.name()).into();
 
         Some(BindingSettings {

@@ -28,7 +28,7 @@ pub(crate) struct SubscriptionState {
     pub(crate) config: pumphouse_config::Subscription,
     /// Whether a reload has removed or changed a binding (one handler with its filter) while the
     /// subscription had several. A remaining handler may then already have finished a message that
-    /// comes again, so the pump must ask the store.
+    /// comes again, so the pump must ask the store which handlers are done with each message.
     has_lost_binding: bool,
     pump_state: Mutex<PumpState>,
     /// What the pump from before a reload passes on to the new pump. Kept until the new pump

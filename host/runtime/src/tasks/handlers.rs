@@ -22,9 +22,9 @@ pub(crate) async fn follow_store(services: Services) {
     let data = &services.tenant_data;
     let (mut has_current_key, mut has_failed) = (false, false);
     loop {
-        // Encrypt the stored secrets with the current key only until that has succeeded once. Hosts
-        // that list the keys in different orders disagree about the current key, and would
-        // otherwise encrypt the secrets back and forth forever.
+        // `host.secrets_key` can list several keys, and the first is the current one. Encrypt the
+        // stored secrets again with that key, but stop after the first success. Two hosts that list
+        // the keys in different orders would otherwise undo each other's work forever.
         has_current_key = has_current_key || data.secrets.encrypt_with_current_key().await.is_ok();
         sleep(STORE_INTERVAL).await;
 

@@ -95,7 +95,8 @@ impl TenantRemoval {
     }
 
     /// Ends the suspensions of these tenants if the only reason was that no living host had the
-    /// tenant. This host has run the tenants before and still has them, so it was only away.
+    /// tenant. This host has run the tenants before, and still has them in its configuration. So
+    /// they weren't removed: this host was only down or cut off from the store.
     async fn resume_tenants(&self, tenants: Names) -> Result<(), StoreError> {
         let (records, old) = (&self.services.tenant_data.records, Some(Suspension::NoHost));
         for tenant in tenants {
@@ -109,8 +110,8 @@ impl TenantRemoval {
     }
 
     /// Suspends the tenants that have tokens or data, but are in no living host's configuration.
-    /// `own` has the tenants that this host has run. If such a tenant is gone, this host knows that
-    /// it was removed, and revokes its tokens.
+    /// `own` has the tenants that this host has run. If no host has one of those any more, this
+    /// host knows that the operator removed it, and also revokes its tokens.
     ///
     /// Returns false if the check must be repeated, because a host's report may be missing, or a
     /// suspension has changed meanwhile.

@@ -33,9 +33,10 @@ impl Missing {
         if self.has_store_answered { None } else { self.first_error.as_ref() }
     }
 
-    /// Records an answer of the store. The handlers for which the store has a record are no longer
-    /// missing. The others keep waiting: no command removes a handler's record, so the store must
-    /// have lost it. Returns whether the answer has changed anything.
+    /// Records an answer of the store. A handler stops waiting if the store has a row for it
+    /// (`is_stored`). The other handlers keep waiting. They had values before, and no command
+    /// deletes a handler's row, so the store must have lost it. Returns whether the answer has
+    /// changed anything.
     pub(super) fn record_answer(&mut self, is_stored: impl Fn(&str) -> bool) -> bool {
         let is_first = !std::mem::replace(&mut self.has_store_answered, true);
         let handlers = self.handlers.get_or_insert_default();

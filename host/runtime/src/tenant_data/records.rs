@@ -21,7 +21,8 @@ pub(crate) struct KnownRecords {
     generation: Generation,
     /// Locked while the store is read, so that an older answer can't replace a newer one.
     refreshing: Mutex<()>,
-    /// Locked while the sandbox gets the resets, so that an older one can't replace a newer one.
+    /// Locked while the resets are passed to the sandbox, so that an older reset id can't replace a
+    /// newer one.
     resetting: Arc<Mutex<()>>,
 }
 

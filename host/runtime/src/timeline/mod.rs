@@ -149,7 +149,7 @@ pub(crate) async fn run(
     let _ = timeout(STOP_TIMEOUT, timeline.write_minutes()).await;
 }
 
-/// The last known depth of each source whose broker reports one.
+/// The last known depth (number of messages) of each source whose broker reports one.
 fn read_sources(registry: &Registry) -> Sources {
     let (active, depths) = (registry.active(), registry.last_depths());
     let in_flight: BTreeMap<_, _> =

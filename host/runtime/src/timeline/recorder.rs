@@ -88,9 +88,9 @@ impl Recorder {
         self.next_minute().is_some()
     }
 
-    /// The minute to start, if the running one is over. If the store's answer sets the clock back
-    /// into the previous minute, the running minute continues, because the rows of an ended minute
-    /// can't change.
+    /// The minute to start, if the running one is over. An answer of the store can set `clock` back
+    /// a little, into the previous minute. The running minute then continues, because the rows of
+    /// an ended minute can't change.
     fn next_minute(&self) -> Option<i64> {
         let minute = self.clock.as_ref()?.minute();
         (minute != self.running_minute && minute + 1 != self.running_minute).then_some(minute)
@@ -106,9 +106,10 @@ impl Recorder {
         self.running_minute = next;
     }
 
-    /// Ends the running minute early, because the host stops. The rows get no depths. If the host
-    /// restarts within the minute, it writes more rows for that minute under a new id, and charts
-    /// would count the messages in its embedded queues twice.
+    /// Ends the running minute early, because the host stops. The rows get no depths (numbers of
+    /// messages in the sources). If the host restarts within the minute, it writes more rows for
+    /// that minute under a new id, and charts add up both sets. With depths in both, the messages
+    /// in its embedded queues would count twice.
     pub(super) fn finish(&mut self) {
         if self.clock.is_some() && !self.counts.is_empty() {
             self.end_minute(&Sources::new());

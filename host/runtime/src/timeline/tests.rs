@@ -106,6 +106,7 @@ async fn five_minutes_outlast_an_outage_of_the_store() {
 async fn an_idle_subscription_has_no_row_and_an_unknown_depth_is_not_zero() {
     let mut recorder = started();
     let sources = |flaky| vec![source("idle", Some(0)), source("flaky", flaky)];
+    // In three minutes, the source `flaky` has 7 messages, can't be measured, and is empty.
     for depth in [Some(7), None, Some(0)] {
         advance(MINUTE).await;
         recorder.start_next_minute(&sources(depth));
@@ -113,6 +114,7 @@ async fn an_idle_subscription_has_no_row_and_an_unknown_depth_is_not_zero() {
 
     let rows = recorder.rows_to_write().unwrap();
     let series = Vec::from_iter(rows.iter().map(|row| &*row.series));
+    // The series "" is the total of all tenants, and begins the rows of each minute.
     assert_eq!(series, ["", "acme/", "acme/flaky", "", "acme/flaky", ""]);
 
     let subscriptions = ["idle", "flaky", "unmeasured"].map(status);

@@ -17,7 +17,9 @@ mod databases;
 mod readiness;
 mod start;
 
-/// Answers each inspection with the summary of a small component, but never finishes a compilation.
+/// A fake compiler that never finishes a compilation. The host also runs a compiler only to
+/// *inspect* a component, and then passes 1 as the seventh argument. For that task, the script
+/// prints a fixed answer that describes a small component.
 fn endless_compiler() -> pumphouse_runtime::WorkerProgram {
     let no_bundle = r"A\0\0\0\0\0\0\0\0";
     let summary = r"A\012\0\0\0\0\0\0\0\0\0\0\001\377\377\377\177\0\0";

@@ -97,6 +97,7 @@ async fn a_new_host_is_ready_once_any_subscription_has_worked() -> Result<(), Bo
     let directory = tempfile::tempdir()?;
     let (config, address) = configure(directory.path())?;
     let file = directory.path().join("orders.wasm");
+    // This component traps at its start, so the only subscription fails.
     fs::write(&file, common::starting_with("unreachable"))?;
 
     let host = Host::builder(config).start().await?;
@@ -113,8 +114,9 @@ async fn a_new_host_is_ready_once_any_subscription_has_worked() -> Result<(), Bo
     fs::write(&file, common::version(1))?;
     common::eventually("the start", || host.readiness() == Readiness::Ready).await;
 
-    // A reload that stops the only subscription leaves the host ready. The new `lambda_trigger`
-    // keeps the old version from running on, and the new file is broken.
+    // A reload that stops the only subscription leaves the host ready. To stop it, break the
+    // component's file, and also change `lambda_trigger`. Without that change, the old version
+    // would keep running in place of the broken one.
     let path = directory.path().join("p.toml");
     let text = fs::read_to_string(&path)?;
     fs::write(&file, "broken")?;

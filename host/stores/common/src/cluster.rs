@@ -42,8 +42,9 @@ pub trait Cluster: Send + Sync {
     /// this long. Never shortens an existing hold.
     fn hold<'a>(&'a self, subscription: &'a str, duration: Duration) -> StoreResult<'a, ()>;
 
-    /// Writes a pause that a failover or a restore has lost, with its original revision. Returns
-    /// false if the store already has that revision or a later one.
+    /// Writes back a subscription's pause that the store has lost in a failover or a restore.
+    /// `revision` is the number that the store gave the pause; it rises with each pause and resume.
+    /// Returns false if the store already has that revision or a later one.
     fn restore_pause<'a>(
         &'a self,
         subscription: &'a str,

@@ -39,8 +39,8 @@ pub struct Store {
     /// Locks, the records of handled messages (*marks*), and the calls that a crash has
     /// interrupted.
     pub keys: Arc<dyn KeyStore>,
-    /// For a message that several handlers get: which are done with it, and when the others are
-    /// due.
+    /// For each message that several handlers get: which handlers are done with it, and when the
+    /// others get it again.
     pub binding_states: Arc<dyn BindingStates>,
     /// The index of dead letters.
     pub dead_letters: Arc<dyn Index>,
@@ -48,7 +48,8 @@ pub struct Store {
     pub pauses: Arc<dyn Pauses>,
     /// The tokens of tenants.
     pub tokens: Arc<dyn Tokens>,
-    /// Which tenants are suspended or were reset.
+    /// Which tenants are suspended, and which had a *reset*: an order to end their workers and
+    /// delete their compiled code.
     pub tenants: Arc<dyn TenantRecords>,
     /// The secrets that tenants have set.
     pub secrets: Arc<dyn Secrets>,

@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 pub struct TenantRecord {
     /// Why the tenant is suspended. `None` if it isn't.
     pub suspension: Option<Suspension>,
-    /// Identifies its latest reset or erasure. It is random, because a counter would repeat its
-    /// values after a backup was restored.
+    /// Identifies the tenant's latest reset, which erasing a tenant also causes. It is random,
+    /// because a counter would repeat its values after a backup was restored.
     pub reset_id: Option<i64>,
 }
 

@@ -96,8 +96,9 @@ pub struct SumQuery {
     pub minutes: RangeInclusive<i64>,
     /// The id of the host that asks.
     pub host: i64,
-    /// The sum omits the asking host's rows from this minute on. The store may or may not have them
-    /// yet, so the host adds them from its memory.
+    /// The first minute whose rows the asking host has not yet seen confirmed by the store. The sum
+    /// omits that host's rows from this minute on, and the host adds them from its memory. So they
+    /// count exactly once, whether or not the store already has them.
     pub unconfirmed_from: i64,
 }
 

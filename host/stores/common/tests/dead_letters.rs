@@ -45,6 +45,7 @@ fn a_group_has_the_same_error_whatever_ended_the_retries() {
     assert!(entry_after(spent(true)).cause().starts_with(text));
     assert_eq!(common_cause(entries[1].cause(), entries[2].cause()), "no order * (app.py:17)");
     let filter = Filter { group: Some(entries[0].group_id()), ..Filter::default() };
+    // The fourth entry has another line number, and the fifth another handler.
     assert_eq!(entries.map(|entry| filter.matches(&entry)), [true, true, true, false, false]);
 }
 
@@ -65,6 +66,7 @@ fn a_handler_cannot_pose_as_a_fault() {
 
 #[test]
 fn an_invalid_fault_offset_is_ignored() {
+    // Byte 1 is in the middle of the character "ä", and `u32::MAX` is beyond its end.
     for offset in [1, u32::MAX] {
         let forged = Entry { fault_offset: Some(offset), ..entry(0, "a", "ä") };
         assert_eq!(forged.cause(), "ä");
@@ -105,6 +107,7 @@ fn each_field_of_a_filter_can_exclude_an_entry() {
 
 #[test]
 fn statuses_separate_groups_but_ids_and_addresses_do_not() {
+    // Two errors, and the number of groups that they form.
     for (one, other, expected) in [
         ("status 404", "status 503", 2),
         ("order 17: HTTP/1.1 404", "order 17: HTTP/1.1 503", 2),

@@ -49,8 +49,8 @@ impl Reserve {
         is_complete
     }
 
-    /// Occupies as much of `bytes` as it can get. A step may fail because others write to the disk
-    /// at the same time, so this tries up to twice as many steps as it needs.
+    /// Occupies as much of `bytes` as it can get. A step may fail because other programs write to
+    /// the disk at the same time. So the loop allows twice as many attempts as there are steps.
     pub fn occupy_up_to(&self, bytes: usize) {
         let Ok(file) = File::create(&self.0) else { return };
 

@@ -5,8 +5,9 @@
 //! Concurrent requests of the same kind share one statement. Saves lock their rows in the order of
 //! the primary key, and deletions skip locked rows, so hosts can't deadlock.
 //!
-//! The statements compare `expires_at` with `clock_timestamp()`. With `now()`, the planner might
-//! use the index on `expires_at` instead of looking up the key.
+//! The statements compare `expires_at` with `clock_timestamp()`. PostgreSQL can't use that function
+//! in an index condition. With `now()` it can, so the planner might scan the index on `expires_at`
+//! instead of looking up the key.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,8 +31,8 @@ const LOAD: &str = "
     WHERE expires_at > clock_timestamp()";
 
 /// Saves states, but never replaces an unexpired "done", whose `due_at` is null. A statement can
-/// change each row only once. So if a batch has several saves for one row, "done" wins, or else the
-/// last save.
+/// change each row only once. So if a batch has several saves for one row, it applies only one: a
+/// "done" if there is one, and otherwise the last save.
 const SAVE: &str = "
     INSERT INTO pumphouse.binding_states AS states (key, handler, scope, due_at, expires_at)
     SELECT DISTINCT ON (key, handler) key, handler, scope,

@@ -34,8 +34,9 @@ const SELECT_OTHER_HOSTS: &str = "
     SELECT report, date_part('epoch', now() - seen_at) AS age FROM pumphouse.hosts
     WHERE id != $1 AND seen_at > now() - make_interval(secs => $2)";
 
-/// Removes the other hosts whose report begins with the same name as `$2`. They are normally
-/// earlier runs of this host. If one is in fact alive, its next heartbeat adds its row again.
+/// Removes the other hosts that have this host's name. The name is the first field of a report, and
+/// `$2` is this host's report. Those hosts are normally earlier runs of this host. If one is in
+/// fact alive, its next heartbeat adds its row again.
 const REMOVE_EARLIER_RUNS: &str = r#"
     DELETE FROM pumphouse.hosts
     WHERE id != $1 AND starts_with(report, substring($2 FROM '^[{]"name":"[^"]*"'))"#;

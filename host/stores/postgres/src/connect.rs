@@ -25,9 +25,9 @@ const WAIT_FOR_DISK: &str = "
     FROM current_setting('synchronous_commit') AS setting";
 
 /// The settings of the connections that plan each statement only once. A plan may be made for an
-/// empty table, and still be in use when the table has millions of rows. So the plan must use an
-/// index, even if that looks slower. Other connections don't get these settings, which would slow
-/// down their statements.
+/// empty table, and still be in use when the table has millions of rows. So these settings make the
+/// planner use an index, even if scanning the table looks faster at that time. Other connections
+/// don't get these settings, which would slow down their statements.
 const KEEP_PLANS: &str = "
     SET plan_cache_mode = force_generic_plan;
     SET enable_seqscan = off;

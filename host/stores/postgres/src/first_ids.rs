@@ -1,6 +1,7 @@
 //! Remembers, for each deduplication key, the id of the first message whose handler published
-//! something. The idempotency keys of outgoing messages depend on that id, so they stay the same if
-//! a duplicate with another id is handled later (P-3).
+//! something. The host derives the `idempotency-key` header of each outgoing message from that id.
+//! A duplicate with another id may be handled later, and its outgoing messages then get the same
+//! headers as the first message's (P-3).
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -14,7 +15,8 @@ use crate::key_hash::KeyHash;
 /// Stores each key's id, unless the key has one that hasn't expired. Returns the id that each key
 /// then has. The keys must be sorted and distinct.
 ///
-/// An existing row keeps its expiry, so it never outlasts the record that its message was handled.
+/// An existing row keeps its expiry. If each request extended it, the row could outlast the record
+/// that its message was handled.
 const RECORD: &str = "
     INSERT INTO pumphouse.first_ids AS stored
     SELECT unnest($1), unnest($2), now() + make_interval(secs => unnest($3))

@@ -1,4 +1,5 @@
-//! The progress and the results of dead-letter jobs.
+//! The progress and the results of the *jobs* that scan, redrive or discard dead letters. The host
+//! that runs a job saves them repeatedly, and the other hosts poll them.
 
 use pumphouse_contract::store::{StoreError, StoreResult};
 use pumphouse_store::cluster::HOST_TIMEOUT;
@@ -27,8 +28,9 @@ const SAVE: &str = "
     )
     TABLE job";
 
-/// Reads a job's status and a page of its results. `FOR SHARE` keeps a concurrent save from
-/// reviving a job whose host this statement reports as lost.
+/// Reads a job's status and a page of its results. If the last save is more than `$4` seconds old,
+/// reports the job's host as lost. `FOR SHARE` makes a concurrent save wait, so that it can't
+/// revive the job at the same moment.
 const POLL: &str = "
     SELECT status,
         NOT has_ended AND saved_at < now() - make_interval(secs => $4) AS is_host_lost,

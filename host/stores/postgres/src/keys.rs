@@ -6,8 +6,9 @@
 //! afterwards. A key's lock is a row with a random token, so it outlasts the statement, unlike
 //! PostgreSQL's own row locks. A mark is a row whose token is null.
 //!
-//! Hosts can't deadlock. `LOCK` inserts all new keys before it takes over expired ones, and each
-//! step visits its rows in the order of the keys, because `= ANY` reads the index in that order.
+//! Hosts can't deadlock, because they all lock rows in the same order. `LOCK` first inserts the new
+//! keys, and then takes over the expired ones. Each step goes through its rows sorted by key: the
+//! inserted keys are sorted, and `= ANY` reads the index in that order.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, Weak};
@@ -39,10 +40,11 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 ///
 /// It inserts first, and looks up only the keys that conflict. `is_marked` is null for an expired
 /// row, and false for a locked one. A simpler `ON CONFLICT DO UPDATE` would take a row lock on each
-/// conflict. It would then wait for any dead-letter job that is checking its own lock with
-/// `FOR SHARE`.
+/// conflict, and could have to wait for it. A job that redrives dead letters keeps its lock in this
+/// table too, and holds that row `FOR SHARE` during each of its writes.
 ///
-/// `width_bucket` finds a value's position in a sorted array, which costs less than a join.
+/// `width_bucket` finds a key's position in the sorted array `$1`, and so its token in `$2`. That
+/// costs less than a join.
 const LOCK: &str = "
     WITH inserted AS (
         INSERT INTO pumphouse.keys

@@ -1,6 +1,6 @@
-//! The store that several hosts share, in PostgreSQL. The databases of handlers are in
-//! `pumphouse-sql`, and queues in `pumphouse-pgmq`. They use only [`url`], [`login`] and [`advice`]
-//! from here.
+//! The store that several hosts share, in PostgreSQL. Two other crates use PostgreSQL:
+//! `pumphouse-sql` for the databases of handlers, and `pumphouse-pgmq` for queues. From this crate,
+//! they use only [`url`], [`login`] and [`advice`].
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), pumphouse_postgres::OpenError> {
@@ -74,13 +74,14 @@ pub use crate::url::check_url;
 use crate::versions::PostgresVersions;
 
 // Each kind of work has its own pool, so that it can't keep the others waiting. These are the
-// pools' sizes. Each pool can also open two connections for prepared statements.
-/// For deleting expired rows. Locks and marks use this pool's connections for prepared statements.
+// pools' sizes. Each pool can also open two extra connections, which run only prepared statements.
+/// For deleting expired rows. Locks and marks use the same pool, but only its two extra
+/// connections.
 const KEY_CONNECTIONS: usize = 1;
 /// For counting the calls of messages that may have crashed a host.
 const SUSPECT_CONNECTIONS: usize = 1;
-/// For each handler's progress with a message. That uses only the connections for prepared
-/// statements.
+/// For each handler's progress with a message. It is 0, because all these statements are prepared,
+/// and so run on the extra connections.
 const BINDING_STATE_CONNECTIONS: usize = 0;
 /// For heartbeats, pauses and the status.
 const CLUSTER_CONNECTIONS: usize = 3;

@@ -70,7 +70,7 @@ async fn find_primary(
     tls: &MakeRustlsConnect,
     timeout: Duration,
 ) -> Result<Session, LoginError> {
-    // Time out before the request does, so that the error lists each server's failure.
+    // Time out before the caller does, so that the error lists each server's failure.
     let deadline = Instant::now() + timeout * 4 / 5;
     let mut attempts = JoinSet::new();
     for (index, Server { name, mut config }) in (0..).zip(servers) {

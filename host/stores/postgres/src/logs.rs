@@ -30,9 +30,9 @@ const APPEND: &str = "
     FROM lines JOIN counters USING (handler) WHERE later_lines < $3
     ON CONFLICT (handler, slot) DO UPDATE SET number = excluded.number, line = excluded.line";
 
-/// Reads the lines of handler `$1` after number `$2`, or all its lines if no line has that number
-/// yet. Clients poll this, so it compares the counter first, and reads no lines if there are no new
-/// ones.
+/// Reads the lines of handler `$1` after number `$2`. If `$2` is higher than the last line's
+/// number, as after a restore from a backup, reads all lines. Clients poll this, so it first
+/// compares `$2` with the handler's counter, and reads no lines if they are equal.
 const SELECT_LINES: &str = "
     WITH counter AS (SELECT last_number FROM pumphouse.logs WHERE handler = $1)
     SELECT number, line FROM pumphouse.log_lines

@@ -58,9 +58,9 @@ pub(crate) async fn create_if_new(client: &mut Client) -> Result<i32, Error> {
     Ok(VERSION)
 }
 
-/// The database's schema version. `None` for a new database, and for one whose restore from a
-/// backup hasn't filled `migrations` yet. In the second case, creating the tables fails because
-/// some exist, and the host tries again later.
+/// The database's schema version. `None` for a new database. Also `None` while a backup is being
+/// restored and `migrations` is still empty. The host then tries to create the tables, fails
+/// because some exist, and tries again later.
 pub(crate) async fn read_version(
     client: &(impl GenericClient + Sync),
 ) -> Result<Option<i32>, Error> {

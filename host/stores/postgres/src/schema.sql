@@ -98,7 +98,7 @@ CREATE TABLE pumphouse.dead_letters (
     is_duplicate boolean NOT NULL,
 
     -- The other columns are null without a message.
-    -- The tenant that rejected it, or '/jobs' if a job added it.
+    -- The tenant that rejected it, or '/jobs' or '/jobs/TENANT' if a job added it.
     share text,
     size bigint,
     -- The message apart from its body, in JSON.

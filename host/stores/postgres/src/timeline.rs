@@ -13,8 +13,9 @@ use pumphouse_store::timeline::{
 use crate::database::{Database, Result, Row};
 use crate::parameter::Parameter;
 
-/// Adds a host's rows, deletes those older than `$1` minutes, and returns the database's time.
-/// `LIMIT` keeps the statement fast after a long downtime, when all rows have expired.
+/// Adds a host's rows, deletes all hosts' rows that are older than `$1` minutes, and returns the
+/// database's time. `LIMIT` keeps the statement fast after a long downtime, when all rows have
+/// expired.
 const ADD: &str = "
     WITH oldest AS (
         SELECT floor(date_part('epoch', now()) / 60)::bigint - $1 AS minute

@@ -15,8 +15,8 @@ const RESERVE_BYTES: usize = 4 << 20;
 const MIN_FREE_TO_SPARE: usize = 4 * RESERVE_BYTES;
 /// The index adds no message if less is free.
 const MIN_FREE_FOR_MESSAGES: usize = 2 * RESERVE_BYTES;
-/// The index adds no entry (a dead letter's description) if less is free. So new entries can use up
-/// only a quarter of a freed reserve.
+/// The index adds no entry (a dead letter's description) if less than these 3 MiB are free. So when
+/// the 4 MiB reserve is freed on a full disk, new entries can use up only 1 MiB of it.
 const MIN_FREE_FOR_ENTRIES: usize = RESERVE_BYTES * 3 / 4;
 
 /// The disk of the index.
@@ -38,8 +38,9 @@ impl Space {
     }
 
     /// How many more bytes of messages a tenant may store, if it already has `used` bytes. At least
-    /// twice the tenant's total must remain free on the disk. The embedded broker's queues have the
-    /// same rule.
+    /// twice the tenant's total must remain free on the disk. For example, with 300 MB free, a
+    /// tenant without messages may store about 100 MB. The embedded broker's queues have the same
+    /// rule.
     pub(crate) fn room_for_messages(&self, used: i64) -> i64 {
         let usable = self.free().saturating_sub(MIN_FREE_FOR_MESSAGES);
         (i64::try_from(usable).unwrap_or(i64::MAX) - 2 * used) / 3

@@ -30,8 +30,8 @@ use crate::tenants::{self, TenantDatabase};
 /// chose the wrong database.
 const MOVED_DIRECTORY: &str = "moved-to-store";
 
-/// How long to wait for a key that is locked in the shared store. That is long enough for the locks
-/// of an interrupted move to expire.
+/// How long to wait for a key that is locked in the shared store. An earlier, interrupted move may
+/// have left the key locked, and this is long enough for that lock to expire.
 const MAX_BUSY_SECONDS: u32 = 20;
 
 /// The files to move away, in order. The main database comes last: as long as it is in place, the

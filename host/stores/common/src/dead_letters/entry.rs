@@ -67,7 +67,8 @@ pub struct Entry {
     /// The API shows only waiting and missing dead letters.
     #[serde(skip)]
     pub state: EntryState,
-    /// Whether its delivery or one of its redrives has committed a transaction (T-6).
+    /// Whether the handler has already committed a database transaction for this message, either
+    /// before the rejection or in a redrive (T-6).
     #[serde(skip)]
     pub is_committed: bool,
     /// Whether a source couldn't decode the message. Its body is then not the one that the
@@ -79,13 +80,14 @@ pub struct Entry {
     pub is_duplicate: bool,
 }
 
-/// What has happened to a dead letter. The index stores the numbers.
+/// What has happened to a dead letter. The index stores each state as its number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum EntryState {
     /// It waits in its destination.
     #[default]
     Waiting = 0,
-    /// It was redriven or discarded, but is still in its destination. The next job removes it.
+    /// It is *resolved*: a job has redriven or discarded it, but it is still in its destination.
+    /// The next job removes it.
     Resolved = 1,
     /// It was resolved and removed. If the broker delivers it again, the next job removes it again.
     Removed = 2,
@@ -124,8 +126,9 @@ pub struct DeadLetter {
     pub entry: Entry,
     /// The message in the destination, with the rejection metadata as headers.
     pub message: Message,
-    /// Whether the index got it from the host that rejected it, instead of reading it from the
-    /// destination. Its metadata then can't be forged.
+    /// Whether the host that rejected the message added it to the index directly. Its rejection
+    /// metadata then can't be forged. False if a job read it from the destination, to which other
+    /// programs may write too.
     pub is_own: bool,
 }
 
@@ -137,9 +140,10 @@ impl DeadLetter {
         Self::received(destination, message, None, now)
     }
 
-    /// Like [`new`](Self::new), for a message that a job has received. `moved_from` is the queue
-    /// whose own policy moved the message, if the broker reports one. No host has rejected such a
-    /// message, so headers that look like rejection metadata come from its sender, and are removed.
+    /// Like [`new`](Self::new), for a message that a job has received. A broker can move a message
+    /// to the destination by its own dead-letter policy. `moved_from` is then the queue that the
+    /// message came from, if the broker reports it. No host has rejected such a message, so any
+    /// headers that look like rejection metadata come from its sender. This function removes them.
     #[must_use]
     pub fn received(
         destination: &str,
@@ -185,8 +189,8 @@ impl DeadLetter {
             error: description.unwrap_or_else(|| no_description.to_owned()),
             fault_offset,
             attempts: metadata(names::DELIVERY_COUNT).and_then(|count| count.parse().ok()),
-            // Jobs skip dead letters that are newer than they are, so a time in the future would
-            // hide this one.
+            // Never later than `now`. A job skips the dead letters that were rejected after its
+            // start, so every job would skip one with a time in the future.
             rejected_at: rejected_at.or(message.published_at).unwrap_or(now).min(now),
             ordering_key: message.ordering_key.as_deref().map(abbreviate),
             redrives: header(names::REDRIVE_COUNT).and_then(|it| it.parse().ok()).unwrap_or(0),
@@ -220,8 +224,9 @@ impl DeadLetter {
         hash(&parts, 16)
     }
 
-    /// Whether its headers say that a broker has moved it. A sender can write these headers too, so
-    /// use the answer only to distrust the message.
+    /// Whether its headers say that a broker's own dead-letter policy has moved it to the
+    /// destination. A sender can write these headers too. So true is a reason to distrust the
+    /// message's metadata, but proves nothing.
     #[must_use]
     pub fn claims_to_be_moved(&self) -> bool {
         self.message.headers.iter().any(|(name, _)| name.starts_with(names::MOVED_PREFIX))
@@ -351,8 +356,9 @@ fn read_time<'a, D: Deserializer<'a>>(from: D) -> Result<Option<Timestamp>, D::E
 
 /// A tenant, with the destinations that only its subscriptions use.
 ///
-/// A destination that tenants share belongs to the operator. Senders may forge the metadata there,
-/// and a tenant's job would lease the other tenants' messages while it reads.
+/// A destination that tenants share belongs to the operator. No tenant gets access to it, for two
+/// reasons. A sender may forge the metadata that says whose dead letter a message is. And a job
+/// leases every message that it reads, including those of other tenants.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Owner {
     /// The tenant's name.

@@ -45,23 +45,25 @@ impl Entry {
         cause_in(&self.error, self.fault_offset)
     }
 
-    /// A hash of the cause. The index stores it, so that it can pick two different causes of a
-    /// group without reading all the errors.
+    /// A hash of the cause. A summary compares two causes of a group, to find the words that vary.
+    /// The store picks the entries with the lowest and the highest hash for that, and so needn't
+    /// read all the errors.
     #[must_use]
     pub fn cause_hash(&self) -> u32 {
         u32::from_str_radix(&hash(&[self.cause().as_bytes()], 8), 16).unwrap_or_default()
     }
 
     /// The id of the entry's group. Dead letters of one handler and destination share a group if
-    /// their causes differ only in numbers, ids and addresses. Different statuses, such as 404 and
-    /// 503, do separate them. The index stores this id, so changing the rule needs a migration.
+    /// their causes differ only in numbers, ids and addresses. Status codes are the exception: 404
+    /// and 503 give different groups. The store saves this id, so changing the rule needs a
+    /// migration.
     #[must_use]
     pub fn group_id(&self) -> String {
         let words = self.cause().split(' ').map(|word| if varies(word) { "*" } else { word });
         let pattern = words.chain(statuses(self.cause())).collect::<Vec<_>>().join(" ");
         let handler = self.handler.as_deref().unwrap_or_default();
-        // Keep faults apart. Otherwise a handler could pass off a rejection as a fault, by using
-        // the fault's text as its reason.
+        // Never put a fault in the same group as a handler's own rejection. Otherwise a handler
+        // could pass off a rejection as a fault, by giving the fault's text as its reason.
         let kind = if self.fault_offset.is_some() { "fault" } else { "" };
         hash(&[&self.destination, handler, kind, &pattern].map(str::as_bytes), 12)
     }
@@ -95,7 +97,8 @@ fn varies(word: &str) -> bool {
 fn statuses(text: &str) -> impl Iterator<Item = &str> {
     let tokens = text.split(|c: char| !c.is_alphanumeric() && c != '.' && c != '-');
     let tokens = tokens.map(|token| token.trim_end_matches('.'));
-    // Skip what may stand between the announcing word and the status: "with", or HTTP's version.
+    // Skip what may stand between a word of `BEFORE_STATUS` and the number: "with", or HTTP's
+    // version.
     let tokens = tokens.filter(|token| !["", "with", "1.0", "1.1", "2"].contains(token));
     tokens.clone().zip(tokens.skip(1)).filter_map(|(before, token)| {
         let is_announced = BEFORE_STATUS.iter().any(|word| before.eq_ignore_ascii_case(word));

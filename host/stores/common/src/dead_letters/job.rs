@@ -16,13 +16,15 @@ use super::Filter;
 pub struct JobRequest {
     /// Whether to scan, redrive or discard.
     pub operation: Operation,
-    /// Selects dead letters. Those that are rejected after the job's start are selected only by id.
+    /// Selects dead letters. The job skips those that are rejected after its start, unless the
+    /// filter lists their ids.
     pub filter: Filter,
     /// Whether it only reports what it would do.
     pub dry_run: bool,
     /// The caller, as the audit log names it (D-9).
     pub started_by: String,
-    /// The name of the tenant's token that started it. The job stops if that is revoked.
+    /// The name of the API token with which a tenant started the job. The job stops if that token
+    /// is revoked.
     pub token: Option<String>,
 }
 
@@ -113,10 +115,11 @@ pub struct Redrive {
     pub rate: Option<NonZeroU32>,
     /// How messages reach the handler.
     pub via: Via,
-    /// The subscription for dead letters that name none, or one that no longer exists.
+    /// The subscription that gets a dead letter whose metadata names no subscription, or names one
+    /// that no longer exists.
     pub to: Option<String>,
-    /// The handlers for dead letters that name none, or one that no longer exists. The tenant in
-    /// their names is optional.
+    /// The handlers that get a dead letter whose metadata names no handler, or names one that no
+    /// longer exists. Each is given as `name` or as `tenant/name`.
     pub to_handlers: Vec<String>,
     /// Replaces the body.
     pub body: Option<Bytes>,

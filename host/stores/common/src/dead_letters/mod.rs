@@ -50,8 +50,8 @@ pub enum Stored {
 /// The dead letters that the hosts of one store have seen. If the index is lost, a scan of the
 /// destinations fills it again.
 ///
-/// A method that a job uses for writing takes the job's lock on the destination. If the lock has
-/// expired, the method changes nothing, and fails with [`LOCK_LOST`].
+/// A job locks a destination before it reads it, and passes that lock to each method with which it
+/// writes. If the lock has expired, the method changes nothing, and fails with [`LOCK_LOST`].
 pub trait Index: Send + Sync {
     /// Adds a message that this host has just rejected. Doesn't wait for the disk, but this host's
     /// later requests already see the message. Drops it if the index fails, or if the tenant's
@@ -68,9 +68,9 @@ pub trait Index: Send + Sync {
         letters: Vec<DeadLetter>,
     ) -> StoreResult<'a, Vec<Entry>>;
 
-    /// Adds the contents of another index, even if they exceed a share. If both indexes have a dead
-    /// letter, `Resolved` and `Removed` replace the state `Waiting`, and any state replaces
-    /// `Missing`.
+    /// Adds the contents of another index, even if they exceed a share. If this index already has a
+    /// dead letter, its state only moves forward: from `Missing` to `Waiting`, and from either to
+    /// `Resolved` or `Removed`.
     fn import(&self, letters: Vec<StoredLetter>) -> StoreResult<'_, ()>;
 
     /// Returns what the index has for each id, in order.
@@ -79,8 +79,9 @@ pub trait Index: Send + Sync {
     /// Returns the [`stored_size`] for each id, in order. It is zero if the index has no message.
     fn message_sizes(&self, ids: Vec<String>) -> StoreResult<'_, Vec<usize>>;
 
-    /// Returns the next `limit` entries of one destination or of all, after the one with the id
-    /// `after`, oldest first. Omits those that are [`EntryState::Removed`].
+    /// Returns up to `limit` entries, oldest first, from one destination or from all. The page
+    /// starts after the entry with the id `after`. Omits the entries that are
+    /// [`EntryState::Removed`].
     fn page(
         &self,
         destination: Option<String>,
@@ -105,11 +106,12 @@ pub trait Index: Send + Sync {
     /// Counts the entries by destination and state.
     fn counts(&self) -> StoreResult<'_, Vec<EntryCount>>;
 
-    /// Returns a waiting or missing dead letter with its message. `id` is the dead letter's id, or
-    /// that of the original message.
+    /// Returns a dead letter with its message, unless it was redriven or discarded. `id` is the
+    /// dead letter's id, or that of the original message.
     fn get(&self, id: String) -> StoreResult<'_, Option<DeadLetter>>;
 
-    /// Changes the state of dead letters. Deletes the messages of resolved and removed ones.
+    /// Changes the state of dead letters. If the new state is `Resolved` or `Removed`, also deletes
+    /// the index's copies of their messages.
     fn set_state<'a>(
         &'a self,
         lock: &'a KeyLock,
@@ -136,8 +138,10 @@ pub trait Index: Send + Sync {
         failure: RedriveFailure,
     ) -> StoreResult<'a, ()>;
 
-    /// Records whether a job may have left messages of a destination leased. Returns the previous
-    /// value, which tells the next job to wait for those leases to end.
+    /// Records whether a job may have left messages of a destination leased, and returns the
+    /// previous value. A job sets this flag before it reads, and clears it once it has released the
+    /// messages. So if the flag was already set, messages may stay hidden until an earlier job's
+    /// leases end.
     fn set_leased<'a>(
         &'a self,
         lock: &'a KeyLock,

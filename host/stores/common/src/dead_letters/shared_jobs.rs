@@ -8,8 +8,8 @@ use super::JobStatus;
 /// The jobs of all hosts. A job runs on the host that started it, which saves its progress here.
 /// The store forgets a job an hour after its last save.
 pub trait Jobs: Send + Sync {
-    /// Adds or updates a job of this host. The results in `status` must follow those that are
-    /// already saved, without a gap. They may overlap them, so it is safe to repeat a save after an
+    /// Adds or updates a job of this host. `status` needs only the results that aren't saved yet,
+    /// but must not skip any. It may repeat saved results, so it is safe to repeat a save after an
     /// error.
     ///
     /// Stores nothing if the job [has ended](JobSignals::has_ended).

@@ -1,9 +1,12 @@
 //! Types and rules that the SQLite and PostgreSQL implementations of the [`Index`](super::Index) of
 //! dead letters have in common.
 //!
-//! The index keeps copies of messages. To divide its space fairly, each copy counts towards a
-//! *share*. A tenant has one share for the messages that hosts record when they reject them, and
-//! another for those that jobs read from its dead-letter queues (*destinations*).
+//! The index has an *entry* for each known dead letter, usually with a copy of the message. A copy
+//! gets there in one of two ways. A host *records* a message when it rejects it. Or a *job* (a
+//! scan, a redrive or a discard) reads the message from a dead-letter queue, its *destination*.
+//!
+//! To divide the index's space fairly, each copy counts towards a quota, called a *share*. Each
+//! tenant has two shares: one for recorded messages, and one for the messages that jobs add.
 
 use pumphouse_contract::{Message, Timestamp};
 
@@ -17,10 +20,13 @@ pub const MAX_RECORDED_BYTES: i64 = 1 << 30;
 /// page of the database.
 const OVERHEAD_BYTES: usize = 3 << 10;
 
-/// The start of the name of each job's share. No tenant's name begins like this.
+/// The shares for the messages that jobs add are named `/jobs` and `/jobs/TENANT`. No tenant's name
+/// begins like this.
 const JOB_SHARE_PREFIX: &str = "/jobs";
 
-/// Selects waiting or missing dead letters in the index.
+/// Selects dead letters in the index. By default, it selects those that wait in their destinations.
+/// With `filter.missing`, it selects the *missing* ones instead: the index still has them, but a
+/// job didn't find them in their destinations.
 #[derive(Debug, Clone)]
 pub struct Query {
     /// The conditions.
@@ -51,7 +57,8 @@ pub struct StoredLetter {
     /// `None` if the index had no room for the message, or has deleted it after a redrive or
     /// discard.
     pub message: Option<Message>,
-    /// Like [`DeadLetter::is_own`].
+    /// Whether the host that rejected the message recorded it, so that its metadata can't be
+    /// forged. False if a job read it from the destination.
     pub is_own: bool,
 }
 
@@ -109,8 +116,9 @@ pub fn is_job_share(share: &str) -> bool {
 
 /// How many more bytes a tenant may use, if it uses `own` and all tenants together use `all`.
 ///
-/// A tenant may use at most as much as remains free. So a single tenant can get half of the limit,
-/// and some room always remains for a tenant that has used less.
+/// A tenant must stop once it uses as many bytes as are still free. With a limit of 100 MB, the
+/// first tenant can fill 50 MB, a second one 25 MB, and so on. So some room always remains for a
+/// tenant that has used less.
 #[must_use]
 pub fn room_in_share(limit: i64, own: i64, all: i64) -> i64 {
     limit - all - own

@@ -1,9 +1,9 @@
 //! The code and the settings of handlers.
 //!
-//! Each handler has a [`History`]: its deployments and rollbacks, and its settings. The rules for
-//! changing a history are in [`History::apply`]. A store only keeps the history, and replaces it
-//! with compare-and-set. If a handler runs a `component` file instead of uploads, its history has
-//! only settings.
+//! Each handler has a [`History`]: its settings, and a numbered *entry* for each deployment and
+//! rollback. The rules for changing a history are in [`History::apply`]. A store only keeps the
+//! history, and replaces it with compare-and-set. If a handler runs a `component` file instead of
+//! uploads, its history has only settings.
 
 mod commit;
 mod digest;
@@ -39,7 +39,8 @@ const MAX_SETTING_CHANGES: usize = 50;
 /// The maximum length of a canary's error. The handler chooses that text, so it needs a limit.
 const MAX_ERROR_BYTES: usize = 4096;
 
-/// The fewest digits of a digest that select a version. Shorter text can only be an entry's number.
+/// The fewest digits of a digest that select a version. A shorter text is read only as the number
+/// of an entry.
 const MIN_PREFIX_LENGTH: usize = 6;
 
 /// What the hosts must run for a handler.
@@ -189,7 +190,8 @@ pub enum ChangeError {
     /// A rollback has no version to return to.
     #[error("the handler has no earlier version to return to; see `pumphouse history`")]
     NoEarlierVersion,
-    /// Another rollback would undo a second change, perhaps by accident.
+    /// The latest change was already a rollback. Repeating the command would go back one more
+    /// version, which may be an accident.
     #[error(
         "the latest change was already a rollback, and version {} is active; to go further back, use `pumphouse rollback NUMBER` with a number from `pumphouse history`",
         .0.short()
@@ -339,7 +341,8 @@ impl History {
     }
 
     /// Makes a version the active one, and saves the replaced version's settings and permissions in
-    /// `last_runs`. Returns those of the newly active version, if it has run before.
+    /// `last_runs`. If the newly active version has run before, returns the settings and
+    /// permissions that it had then.
     fn activate(&mut self, digest: &Digest, permissions: &Permissions) -> Option<LastRun> {
         let last_run = self.last_runs.remove(digest);
         if let Some(replaced) = self.desired.active.replace(digest.clone())
@@ -413,7 +416,8 @@ impl History {
     }
 
     /// The version that a rollback returns to by default: the last one that was active before and
-    /// wasn't rolled back. During a canary, that is the active one.
+    /// wasn't rolled back. While a canary runs, the result is the active version, so the rollback
+    /// only ends the canary.
     ///
     /// # Errors
     /// There is no such version, or the latest change was already a rollback.
@@ -489,9 +493,10 @@ impl History {
 
     /// Whether a return to the version `target` is recorded as a rollback or as a deployment.
     ///
-    /// A rollback flags the versions that it leaves as bad. Trying a rolled-back version or a
-    /// former canary again doesn't mean that the active version is bad. So that counts as a
-    /// deployment, which a rollback can undo.
+    /// A rollback sets `is_rolled_back` on the versions that came after `target`, because they are
+    /// taken to be bad. But `target` may itself have been rolled back, or have only been a canary.
+    /// Giving such a version another try doesn't mean that the active version is bad. So that
+    /// counts as a deployment, which a rollback can undo.
     fn kind_of_return_to(&self, target: &Digest) -> ChangeKind {
         let is_repeated =
             self.desired.active.as_ref() == Some(target) && self.desired.canary.is_none();

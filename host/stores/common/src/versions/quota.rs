@@ -44,12 +44,13 @@ impl Quota {
         self.apply(&mut history)
     }
 
-    /// Forgets this handler's oldest versions while the tenant uses more than half of its limit.
-    /// Always keeps the active version, the one before it, and the latest entry's, such as a
-    /// canary. Fails if the tenant still exceeds the whole limit.
+    /// Forgets this handler's oldest versions until the tenant uses at most half of its limit.
+    /// Always keeps the active version, the one before it, and the version of the latest change,
+    /// such as a canary. Fails if the tenant still exceeds the whole limit.
     ///
-    /// Old versions get only half, because an upload can't shorten the history of another handler.
-    /// The old versions of one handler could otherwise leave no room for another handler's upload.
+    /// The target is half of the limit, because an upload removes old versions only from its own
+    /// handler. If one handler's old versions could fill the whole limit, an upload to another
+    /// handler would find no room.
     pub(super) fn apply(&self, history: &mut History) -> Result<(), ChangeError> {
         let kept =
             [history.last_activation(), history.previous_activation(), history.entries.last()];

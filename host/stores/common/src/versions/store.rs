@@ -42,8 +42,9 @@ pub trait Versions: Send + Sync {
     /// [`CHUNK_BYTES`](super::CHUNK_BYTES) of the component into one.
     ///
     /// Before you store the first chunk, read the revision that you will later pass to `replace` as
-    /// `expected`. A concurrent change removes chunks that no history names yet. It also changes
-    /// the revision, so your `replace` then fails instead of naming an incomplete component.
+    /// `expected`. If somebody else changes the history meanwhile, the store removes your chunks,
+    /// because the history doesn't name your component yet. But that change also increases the
+    /// revision. So your `replace` fails, and the history never names an incomplete component.
     fn put_chunk<'a>(
         &'a self,
         handler: &'a str,
@@ -112,9 +113,10 @@ impl dyn Versions {
 
     /// Deletes the versions and settings of all handlers of a tenant. Returns whether there were any.
     ///
-    /// Each history is replaced with an empty one that has the next number and revision. That makes
-    /// a deployment in progress fail. It also tells a host that still has a component on its disk
-    /// that the version was erased on purpose, and not lost.
+    /// Each history is replaced with an empty one, whose `number` and `revision` are one higher.
+    /// The new revision makes a deployment in progress fail. The number is for hosts that still
+    /// have a component on their disks. A history that the store has lost has the number 0, so a
+    /// higher number shows that the versions were erased on purpose.
     ///
     /// # Errors
     /// The store failed. It is safe to repeat the call.

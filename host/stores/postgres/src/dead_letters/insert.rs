@@ -18,8 +18,9 @@ const COLUMNS: &str = "
     moved_from, is_committed, is_undecodable, is_duplicate, fault_offset, share, size, envelope,
     body";
 
-/// Merges a dead letter that the index already has. The row keeps its first message. Its state only
-/// moves forward: from missing (3) to waiting (0), and from either to resolved (1) or removed (2).
+/// Merges a dead letter that the index already has. The row keeps its first message. Its
+/// `EntryState` only moves forward: from `Missing` (3) to `Waiting` (0), and from either to
+/// `Resolved` (1) or `Removed` (2).
 const ON_CONFLICT: &str = "
     ON CONFLICT (id) DO UPDATE SET
         seen_at = now(),
@@ -38,8 +39,9 @@ const ON_CONFLICT: &str = "
 /// Stores the dead letters, without checking that their shares have room. Safe to repeat. A job
 /// passes its lock, and the tenant whose dead-letter queue it reads.
 ///
-/// The statement returns no rows on purpose. If the host froze before reading a large result, the
-/// statement couldn't finish, and would keep its row locks.
+/// The statement doesn't return the dead letters, on purpose. PostgreSQL can't finish a statement
+/// until the client has read most of a large result. So a host that froze at that moment would keep
+/// its row locks.
 pub(super) async fn insert(
     database: &Database,
     lock: Option<&KeyLock>,

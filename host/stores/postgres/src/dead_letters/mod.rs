@@ -5,8 +5,9 @@
 //! `insert.rs` adds entries, and `query.rs` reads them.
 //!
 //! A *job* (a scan, redrive or discard) may write only while it has the lock on its dead-letter
-//! queue. `fence.rs` checks that through the condition `EXISTS (TABLE held)`. Every statement takes
-//! the row of that lock first, and then entries in the order of their ids, so hosts can't deadlock.
+//! queue. `fence.rs` checks that through the condition `EXISTS (TABLE held)`. That lock is a row in
+//! the table `keys`. A job's statement locks that row first, and then the entries' rows in the
+//! order of their ids, so hosts can't deadlock.
 //!
 //! Triggers in `schema.sql` erase the messages that are no longer needed, and add up each share.
 
@@ -112,8 +113,9 @@ impl PostgresIndex {
         Self { recorder: Recorder::spawn(database.clone()), database }
     }
 
-    /// Returns the database once it has this host's earlier rejections. Doesn't wait if writing
-    /// them fails, because a full database can still answer queries.
+    /// Waits until the messages that this host has rejected so far are in the index, and returns
+    /// the database. Stops waiting if those writes fail, because a database whose disk is full can
+    /// still answer queries.
     async fn caught_up(&self) -> &Database {
         let _ = timeout(REQUEST_TIMEOUT, self.recorder.written_or_failing()).await;
         &self.database

@@ -244,9 +244,9 @@ fn read_letter(database: &Database, row: &Row<'_>) -> Result<DeadLetter> {
     let key = read_optional_text(row, "ordering_key")?;
     let message = envelope::decode(&read_text(row, "envelope")?, key, row.get("body")?)
         .ok_or_else(|| database.failure(format!("dead letter {} is damaged", entry.id)))?;
-    // The column `share` names the quota that the message counts towards. That shows how it got
-    // into the index: a job read it from the destination, or the rejecting host recorded it. Only
-    // the second kind is `is_own`, which means that its metadata can't be forged.
+    // `is_own` means that the rejecting host recorded the message, so its metadata can't be forged.
+    // The column `share` shows that. It names the quota that the message counts towards, and the
+    // messages that jobs read from a destination have separate quotas.
     Ok(DeadLetter { entry, message, is_own: !is_job_share(&row.get::<String>("share")?) })
 }
 

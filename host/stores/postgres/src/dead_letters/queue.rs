@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, HashMap};
 
 use pumphouse_store::dead_letters::{DeadLetter, room_in_share, stored_size};
 
-/// The limit for all tenants together. Each tenant may use at most as much as remains free.
+/// The limit for all tenants together. A tenant must stop once it uses as many bytes as are still
+/// free, so one tenant alone can fill about half.
 const MAX_QUEUED_BYTES: i64 = 32 << 20;
 /// A batch ends after this many letters, or when it has this many bytes.
 const MAX_BATCH_LETTERS: usize = 500;

@@ -33,16 +33,17 @@ use crate::space::Space;
 
 pub(crate) const FILE: &str = "dead-letters.db";
 const MAX_QUEUED_REQUESTS: usize = 64;
-/// The limit for the messages of the rejections in the request queue. A message above this limit is
-/// queued only when no other rejection is.
+/// The limit for all rejected messages that wait in the request queue to be recorded. A single
+/// message above this limit is queued only while no other message waits.
 const MAX_QUEUED_BYTES: u32 = 32 << 20;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a rejection waits for room in the request queue. After that, it isn't recorded.
 const RECORD_TIMEOUT: Duration = Duration::from_millis(200);
 const PURGE_INTERVAL: Duration = Duration::from_hours(1);
 
-/// A commit survives a crash of the process, but a power failure may undo it. A dead letter may
-/// then be redriven twice. Deleted messages are overwritten, and the file shrinks.
+/// A commit survives a crash of the process, but a power failure may undo it. If the lost commit
+/// recorded a redrive, that dead letter may be redriven again. Deleted messages are overwritten,
+/// and the file shrinks.
 const SETTINGS: &str = "
     PRAGMA page_size = 1024; PRAGMA auto_vacuum = FULL; PRAGMA secure_delete = ON;
     PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA journal_size_limit = 16777216;
@@ -165,8 +166,8 @@ impl SqliteIndex {
         self.answer(self.send(|database| database.with_reserve(work)))
     }
 
-    /// Runs a query that may read all entries. It gets a separate connection, because rejections
-    /// would have to wait for it on the index's thread.
+    /// Runs a query that may read all entries. It runs on a separate thread and connection. On the
+    /// index's thread, it would delay the recording of rejections.
     fn read<T: Send + 'static>(
         &self,
         query: impl FnOnce(&Connection) -> Result<T> + Send + 'static,
@@ -425,8 +426,8 @@ impl Database {
         Ok(value)
     }
 
-    /// Adds the dead letters that a job has read, as far as the disk has room. Unlike the share for
-    /// rejections, a job's share has no fixed limit.
+    /// Adds the dead letters that a job has read, as far as the disk has room. `max_bytes` doesn't
+    /// apply, because it limits only the shares for rejections.
     fn add(&mut self, share: &str, letters: &[DeadLetter]) -> Result<Vec<Entry>> {
         let space = self.space.clone();
         self.transaction(|sql| {
@@ -446,8 +447,8 @@ impl Database {
         })
     }
 
-    /// Adds a message that this host has rejected. Skips it with a warning if the tenant's share
-    /// would exceed either `max_bytes` or its part of the free disk.
+    /// Adds a message that this host has rejected. Skips it with a warning if the tenant has used
+    /// up its part of `max_bytes`, or its part of the free disk.
     fn record(&mut self, letter: &DeadLetter) {
         let tenant = letter.entry.tenant();
         let (max_bytes, space) = (self.max_bytes, self.space.clone());

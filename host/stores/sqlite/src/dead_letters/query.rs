@@ -133,8 +133,8 @@ fn select_for_grouping(query: &Query) -> (String, Vec<Value>) {
 }
 
 /// Returns the clauses `FROM` and `WHERE` for a query, and their parameters. `index` is the SQL
-/// index to use, which is named because SQLite has no statistics to choose one. A query for ids
-/// uses none, because it finds its rows by their primary key.
+/// index to use. The statement names it, because SQLite has no statistics with which to choose one.
+/// A query for ids ignores `index`, because `HAS_ID` gives it the primary keys of its rows.
 fn select(Query { filter, configured }: &Query, index: Option<&str>) -> (String, Vec<Value>) {
     let Filter {
         ids,

@@ -11,7 +11,8 @@ use rusqlite::{Connection, Error, OptionalExtension, Result, Row, params};
 
 use crate::time::{from_sql, to_sql};
 
-// The numbers of `state` are those of `EntryState`: 0 waiting, 1 resolved, 2 removed, 3 missing.
+// The numbers of `state` are those of `EntryState`: 0 waiting in its dead-letter queue, 1 resolved
+// (redriven or discarded, but still in the queue), 2 removed, 3 missing (not found in the queue).
 
 const SELECT_ENTRY: &str = "SELECT * FROM entries WHERE id = ?";
 
@@ -167,8 +168,9 @@ pub(crate) fn read_letter(row: &Row<'_>) -> Result<DeadLetter> {
         published_at: row.get::<_, Option<i64>>("published_at")?.map(from_sql),
         body: row.get::<_, Vec<u8>>("body")?.into(),
     };
-    // The column `tenant` names the quota that the message counts towards. Unless that is a job's,
-    // the rejecting host has recorded the message, so its metadata can't be forged.
+    // `is_own` means that the rejecting host recorded the message, so its metadata can't be forged.
+    // The column `tenant` shows that. It names the quota that the message counts towards, and the
+    // messages that were read back from a dead-letter queue have separate quotas (`is_job_share`).
     let is_own = row.get::<_, Option<String>>("tenant")?.is_some_and(|share| !is_job_share(&share));
     Ok(DeadLetter { entry, message, is_own })
 }

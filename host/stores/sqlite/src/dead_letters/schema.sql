@@ -39,7 +39,8 @@ CREATE INDEX entries_by_destination ON entries (destination, rejected_at) WHERE 
 -- The messages of waiting and missing entries. A separate table keeps listing fast.
 CREATE TABLE messages (
     sequence INTEGER PRIMARY KEY REFERENCES entries ON DELETE CASCADE,
-    -- The tenant whose share it uses. Null if a job added it.
+    -- The share of the index's space that it counts towards: the tenant that rejected it,
+    -- or '/jobs' or '/jobs/TENANT' if a job added it.
     tenant TEXT,
     size INTEGER NOT NULL,
     -- Pushes the other columns to overflow pages. When SQLite rebalances a table, it leaves old copies of rows

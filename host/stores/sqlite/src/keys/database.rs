@@ -21,8 +21,9 @@ pub const DATABASE_FILE: &str = "state.db";
 /// A file next to the database with a copy of its generation: see [`is_expected_database`].
 const GENERATION_FILE: &str = "state.opening";
 
-/// How far the database's generation may be ahead of the copy in [`GENERATION_FILE`]. The copy
-/// falls behind by one each time that an opening fails or crashes between the two writes.
+/// How far the database's generation may be ahead of the copy in [`GENERATION_FILE`]. Opening the
+/// database increments its generation first, and updates the copy afterwards. So the copy falls
+/// behind by one each time that the host fails or crashes in between.
 const MAX_GENERATION_GAP: i64 = 1000;
 
 /// The application id is "PUMP" in ASCII.
@@ -62,9 +63,10 @@ impl Database {
         SCHEMA.create_if_new(&mut connection).map_err(open_error)?;
         let generation = increment_generation(&mut connection).map_err(open_error)?;
 
-        // Move the write-ahead log into the database. An earlier connection may have failed to sync
-        // the log. Its contents can then still be read, but may not be on the disk, and anything
-        // that was appended after them could be lost too.
+        // Move the write-ahead log into the database. If an earlier connection failed to sync the
+        // log, the log's contents can still be read from the system's cache, but may not be on the
+        // disk. A crash could then lose them, together with every commit that was appended after
+        // them.
         truncate_log(&connection).map_err(open_error)?;
         set_checkpoint_on_close(&connection, true).map_err(open_error)?;
 
@@ -129,9 +131,9 @@ fn verify(connection: &Connection) -> rusqlite::Result<()> {
     if found == "ok" { Ok(()) } else { Err(sqlite_error(ffi::SQLITE_CORRUPT, None)) }
 }
 
-/// Sets whether closing the database writes the log into it. After an error it must not: the file
-/// may have been replaced, and a second sync by the same connection can succeed although the first
-/// one lost data.
+/// Sets whether closing the database writes the log into it. After an error it must not, for two
+/// reasons. The file may have been replaced. And if a sync has failed and lost data, the same
+/// connection's next sync can still report success.
 fn set_checkpoint_on_close(connection: &Connection, is_enabled: bool) -> rusqlite::Result<()> {
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, !is_enabled).map(drop)
 }

@@ -45,7 +45,8 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 /// after 10 s without an answer, but its mark may still be stored. The redelivery then counts as a
 /// duplicate, which is correct because the message was handled.
 ///
-/// Each transaction removes some expired rows. If rows are only read, this happens once a second.
+/// Each write also removes some expired rows. While there are only reads, the thread removes
+/// expired rows at most once a second.
 ///
 /// Dropping the store ends the thread after the pending requests. [`close`](Self::close) waits for
 /// that.

@@ -22,8 +22,9 @@ use crate::time::to_sql;
 /// transaction with many writes removes more.
 const MIN_PURGED: usize = 64;
 
-/// Length of the key that a check stores. It is much longer than a real key, so that a store that
-/// is nearly full doesn't alternate between working and failing.
+/// The length of the key that `Tables::check` stores as a test. It is much longer than a real key.
+/// With a short key, the test could pass on a nearly full disk, and the next real writes would fail
+/// again.
 const PROBE_KEY_BYTES: usize = 64 * 1024;
 
 const SELECT_MARK: &str = "SELECT until FROM marks WHERE scope = ?1 AND key = ?2";
@@ -68,7 +69,8 @@ const PURGE_CALLS: &str =
 pub(crate) enum Write {
     /// The message counts as handled until this time.
     Mark(Key, Timestamp),
-    /// The first message that has published with this deduplication key, and when that expires.
+    /// The id of the first message with this deduplication key whose handler published something,
+    /// and the time at which this record expires.
     FirstId(Key, IdHash, Timestamp),
     UnfinishedCalls(Key, u32),
     BindingState(SavedState),
@@ -84,7 +86,7 @@ pub(crate) struct Tables {
     database: Option<Database>,
     /// The files that were closed last, if any.
     previous: Option<ClosedDatabase>,
-    /// The time of the latest call of `seen`. A purge removes the marks that expired before it.
+    /// The time that was last passed to `seen`. A purge removes the marks that had expired by then.
     now: Timestamp,
     /// The first error of this batch. All later requests of the batch return it immediately.
     /// Otherwise each of them would wait again if another program has locked the file.

@@ -39,6 +39,7 @@ async fn an_index_of_another_version_is_refused_and_keeps_its_entries() {
     file.execute_batch("PRAGMA user_version = 3").unwrap();
     assert!(open().counts().await.unwrap_err().text.contains("an older pumphouse"));
 
+    // 6 is the current version of the schema.
     file.execute_batch("PRAGMA user_version = 6").unwrap();
     let filter = Filter { group: Some(letters[0].entry.group_id()), ..Filter::default() };
     let query = Query { filter, configured: vec!["sqs dead".into()] };
@@ -79,8 +80,10 @@ async fn a_scan_can_fill_only_its_tenants_share_of_the_disk() {
     assert!(!scan("acme", 0).await.unwrap().is_own);
 
     let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
-    // Pretend that acme's scans have used up their share (quota) of the disk. That must affect
-    // neither another tenant's scans, nor acme's rejections, which have a separate share.
+    // A scan adds the dead letters that it reads from a queue. Pretend that acme's scans have used
+    // up their share (quota) of the disk. That must not affect another tenant's scans. Nor must it
+    // affect the messages that the host records when acme rejects them, which have a separate
+    // share.
     file.execute_batch("UPDATE shares SET size = 1 << 60").unwrap();
     assert!(scan("acme", 1).await.is_none());
     assert!(scan("beta", 1).await.is_some());
