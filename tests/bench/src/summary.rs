@@ -77,5 +77,5 @@ fn letter(number: usize) -> StoredLetter {
     let headers = headers.into_iter().collect();
     let message = Message { id: format!("{number:036}"), headers, ..Message::default() };
     let entry = DeadLetter::new(DESTINATION, message, Timestamp(number as u64)).entry;
-    StoredLetter { entry, message: None, is_own: false }
+    StoredLetter { entry, message: None, is_own: false, job_tenant: None }
 }

@@ -10,7 +10,7 @@ use pumphouse_contract::store::{
     Change, CommitResult, Key, KeyKind, KeyStore, LockResult, StoreError,
 };
 use pumphouse_store::Store;
-use pumphouse_store::dead_letters::{Index, StoredLetter, stored_size};
+use pumphouse_store::dead_letters::{Index, StoredLetter, stored_size, tenant_of_job_share};
 use pumphouse_store::pauses::Pauses;
 use pumphouse_store::tenants::TenantRecords;
 use pumphouse_store::tokens::Tokens;
@@ -93,9 +93,11 @@ const DEAD_LETTERS: Table<StoredLetter> = Table {
         ORDER BY sequence",
     read: |row| {
         if row.get("has_message")? {
-            return Ok(read_letter(row)?.into());
+            let share: Option<String> = row.get("tenant")?;
+            let job_tenant = share.as_deref().and_then(tenant_of_job_share).map(str::to_owned);
+            return Ok(StoredLetter { job_tenant, ..read_letter(row)?.into() });
         }
-        Ok(StoredLetter { entry: read_entry(row)?, message: None, is_own: false })
+        Ok(StoredLetter { entry: read_entry(row)?, message: None, is_own: false, job_tenant: None })
     },
     message_bytes: |letter| letter.message.as_ref().map_or(0, stored_size),
 };

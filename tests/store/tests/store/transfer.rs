@@ -130,6 +130,27 @@ async fn the_index_moves_with_states_errors_and_messages() {
 }
 
 #[tokio::test]
+async fn a_tenant_is_erased_with_the_dead_letters_that_were_scanned_before_the_move() {
+    let directory = tempfile::tempdir().unwrap();
+    let single = pumphouse_sqlite::open(directory.path()).unwrap();
+    let lock = job_lock(&single).await;
+    for tenant in ["acme", "globex"] {
+        let mut scanned = letter(tenant, tenant, 1, "moved by the broker");
+        scanned.entry.handler = None;
+        single.dead_letters.add(&lock, Some(tenant), vec![scanned]).await.unwrap();
+    }
+    drop((lock, single));
+
+    let hosts = Hosts::on_postgres().await;
+    pumphouse_sqlite::move_to(directory.path(), &hosts.a).await.unwrap();
+    let index = &hosts.b.dead_letters;
+    index.erase_tenant("acme".into()).await.unwrap();
+
+    assert_eq!(index.get("acme".into()).await.unwrap(), None);
+    assert!(index.get("globex".into()).await.unwrap().is_some());
+}
+
+#[tokio::test]
 async fn secrets_and_log_lines_move_unless_the_shared_store_has_newer_ones() {
     let directory = tempfile::tempdir().unwrap();
     let single = pumphouse_sqlite::open(directory.path()).unwrap();

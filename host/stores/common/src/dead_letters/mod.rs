@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 pub use shared_jobs::{JobSignals, Jobs, SavedJob};
 pub use storage::{
     EntryCount, MAX_RECORDED_BYTES, Query, StoredLetter, is_job_share, job_share, room_in_share,
-    stored_size,
+    stored_size, tenant_of_job_share,
 };
 use utoipa::ToSchema;
 

@@ -60,11 +60,26 @@ pub struct StoredLetter {
     /// Whether the host that rejected the message recorded it, so that its metadata can't be
     /// forged. False if a job read it from the destination.
     pub is_own: bool,
+    /// If a job has read the message from a destination that only one tenant uses, that tenant.
+    /// Erasing the tenant then erases this dead letter, even if it names no handler.
+    pub job_tenant: Option<String>,
+}
+
+impl StoredLetter {
+    /// The name of the share that its message counts towards.
+    #[must_use]
+    pub fn share(&self) -> String {
+        if self.is_own {
+            self.entry.tenant().to_owned()
+        } else {
+            job_share(self.job_tenant.as_deref())
+        }
+    }
 }
 
 impl From<DeadLetter> for StoredLetter {
     fn from(DeadLetter { entry, message, is_own }: DeadLetter) -> Self {
-        Self { entry, message: Some(message), is_own }
+        Self { entry, message: Some(message), is_own, job_tenant: None }
     }
 }
 
@@ -106,6 +121,12 @@ pub fn job_share(tenant: Option<&str>) -> String {
         Some(tenant) => format!("{JOB_SHARE_PREFIX}/{tenant}"),
         None => JOB_SHARE_PREFIX.to_owned(),
     }
+}
+
+/// The tenant that [`job_share`] got for this name, if any.
+#[must_use]
+pub fn tenant_of_job_share(share: &str) -> Option<&str> {
+    share.strip_prefix(JOB_SHARE_PREFIX)?.strip_prefix('/')
 }
 
 /// Whether this name comes from [`job_share`].

@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 
 use pumphouse_contract::store::KeyLock;
-use pumphouse_store::dead_letters::{StoredLetter, job_share, stored_size};
+use pumphouse_store::dead_letters::{StoredLetter, stored_size};
 
 use super::envelope;
 use super::fence::write_if_held;
@@ -37,7 +37,7 @@ const ON_CONFLICT: &str = "
         body = coalesce(known.body, excluded.body)";
 
 /// Stores the dead letters, without checking that their shares have room. Safe to repeat. A job
-/// passes its lock, and the tenant whose dead-letter queue it reads.
+/// passes its lock.
 ///
 /// The statement doesn't return the dead letters, on purpose. PostgreSQL can't finish a statement
 /// until the client has read most of a large result. So a host that froze at that moment would keep
@@ -45,10 +45,8 @@ const ON_CONFLICT: &str = "
 pub(super) async fn insert(
     database: &Database,
     lock: Option<&KeyLock>,
-    tenant: Option<&str>,
     letters: &[StoredLetter],
 ) -> Result<()> {
-    let job_share = job_share(tenant);
     let columns = [
         column(letters, |it| it.entry.id.as_bytes()),
         column(letters, |it| it.entry.state as i16),
@@ -72,7 +70,7 @@ pub(super) async fn insert(
         column(letters, |it| it.entry.is_undecodable),
         column(letters, |it| it.entry.is_duplicate),
         column(letters, |it| it.entry.fault_offset.map(i64::from)),
-        column(letters, |it| share(it, &job_share)),
+        column(letters, |it| it.message.is_some().then(|| it.share())),
         column(letters, |it| it.message.as_ref().map(stored_size)),
         column(letters, |it| it.message.as_ref().map(envelope::encode)),
         column(letters, |it| it.message.as_ref().map(|message| &*message.body)),
@@ -109,10 +107,4 @@ fn column<'a, T: Scalar + Send + 'a>(
     value: impl Fn(&'a StoredLetter) -> T,
 ) -> Box<dyn Typed + Send + 'a> {
     Box::new(Vec::from_iter(letters.iter().map(value)))
-}
-
-/// The share that a dead letter's message counts towards. `None` if it has no message.
-fn share<'a>(letter: &'a StoredLetter, job_share: &'a str) -> Option<&'a str> {
-    let share = if letter.is_own { letter.entry.tenant() } else { job_share };
-    letter.message.is_some().then_some(share)
 }

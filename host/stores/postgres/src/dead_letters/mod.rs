@@ -145,9 +145,10 @@ impl Index for PostgresIndex {
                 let room = room_in_share(MAX_JOB_BYTES, own, own + others);
                 let message = if stored_size(&message) <= room { Some(message) } else { None };
                 own += message.as_ref().map_or(0, stored_size);
-                added.push(StoredLetter { entry, message, is_own: false });
+                let job_tenant = tenant.map(str::to_owned);
+                added.push(StoredLetter { entry, message, is_own: false, job_tenant });
             }
-            insert(database, Some(lock), tenant, &added).await?;
+            insert(database, Some(lock), &added).await?;
 
             let ids: Vec<_> = added.iter().map(|letter| letter.entry.id.clone()).collect();
             let known = query::entries(database, &ids).await?;
@@ -158,7 +159,7 @@ impl Index for PostgresIndex {
     }
 
     fn import(&self, letters: Vec<StoredLetter>) -> StoreResult<'_, ()> {
-        Box::pin(async move { insert(self.caught_up().await, None, None, &letters).await })
+        Box::pin(async move { insert(self.caught_up().await, None, &letters).await })
     }
 
     fn stored(&self, ids: Vec<String>) -> StoreResult<'_, Vec<Stored>> {

@@ -132,7 +132,7 @@ impl Writer {
             all += size;
             letters.push(StoredLetter { is_own: true, ..letter.clone().into() });
         }
-        insert(&self.database, None, None, &letters).await?;
+        insert(&self.database, None, &letters).await?;
 
         let mut warned = self.warned_dropped.lock();
         for letter in &letters {

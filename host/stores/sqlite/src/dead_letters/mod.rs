@@ -237,10 +237,11 @@ impl Index for SqliteIndex {
 
     fn import(&self, letters: Vec<StoredLetter>) -> StoreResult<'_, ()> {
         self.transaction(|sql| {
-            for StoredLetter { entry, message, is_own } in letters {
+            for letter in letters {
+                let share = letter.share();
+                let StoredLetter { entry, message, is_own, .. } = letter;
                 erase_unneeded(sql, &entry.id, insert_entry(sql, &entry)?.state)?;
                 if let Some(message) = message {
-                    let share = if is_own { entry.tenant().to_owned() } else { job_share(None) };
                     insert_message(sql, &DeadLetter { entry, message, is_own }, &share)?;
                 }
             }
