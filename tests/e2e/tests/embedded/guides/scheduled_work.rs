@@ -36,22 +36,21 @@ fn a_report_that_cron_starts_again_runs_once() {
     }
 
     // The script has run three times. If the day has changed meanwhile, there are two reports.
-    let reports = |terminal: &Terminal<'_>| {
-        let acks = [("outcome", "ack"), ("redelivered", "false")];
-        terminal.host().metrics().sum("pumphouse_deliveries_total", &acks)
-    };
-    let host = terminal.host();
-    host.wait_until(TIMEOUT, "all three messages", || {
-        host.status_of("subscriptions", "reports")["handled"] == 3
-    });
-    assert!(reports(&terminal) < 3.0);
+    wait_until_handled(&terminal, 3);
+    let acks = terminal.host().metrics().sum("pumphouse_deliveries_total", &[("outcome", "ack")]);
+    assert!(acks < 3.0, "{acks}");
 
     // The guide's last change lets the handler find the day without a body.
     terminal.run("pumphouse deploy", "…");
     terminal.run("pumphouse publish reports --body {} --header idempotency-key=job-1", "…");
+    wait_until_handled(&terminal, 4);
+}
+
+/// Waits for this many messages, including those that were skipped as duplicates.
+fn wait_until_handled(terminal: &Terminal<'_>, count: u64) {
     let host = terminal.host();
-    host.wait_until(TIMEOUT, "another report", || {
-        host.status_of("subscriptions", "reports")["handled"] == 4
+    host.wait_until(TIMEOUT, "the messages", || {
+        host.status_of("subscriptions", "reports")["handled"] == count
     });
 }
 
@@ -66,17 +65,26 @@ fn a_cron_job_publishes_without_a_host_and_without_its_secrets() {
     let (host_section, _) = manifests.split_once("[sqs]").unwrap();
     let reports = block("toml").replace("embedded.", "pgmq.").replace("-dead-letter", "_dead");
     let broker = "[pgmq]\nurl = { env = 'QUEUES_URL' }\nprovision = 'create'\n";
-    let mut env = TestEnv::new("");
+    let mut env = TestEnv::new(&[&reports, broker].concat());
     env.set_var("QUEUES_URL", &url);
-    fs::write(env.path("pumphouse.toml"), [host_section, &reports, broker].concat()).unwrap();
+
+    // A host creates the queue, and has stopped when the job runs.
+    let database = runtime.block_on(Postgres::connect(&url)).unwrap();
+    let messages =
+        || runtime.block_on(database.query("SELECT headers::text FROM pgmq.q_reports", &[]));
+    let host = env.spawn();
+    host.wait_until(TIMEOUT, "the queue", || messages().is_ok());
+    assert_eq!(host.stop(), 0);
+
+    let pod = env.path("pod");
+    fs::create_dir(&pod).unwrap();
+    fs::write(pod.join("pumphouse.toml"), [host_section, &reports, broker].concat()).unwrap();
 
     let arguments = block("yaml").lines().find_map(|line| line.trim().strip_prefix("args: "));
     let arguments = arguments.unwrap().replace("$(JOB)", "start-report-1");
     let arguments: Vec<String> = serde_json::from_str(&arguments).unwrap();
-    let _ = run(env.pumphouse(&arguments).current_dir(env.path("")), "").ok();
+    let _ = run(env.pumphouse(&arguments).current_dir(pod), "").ok();
 
-    let database = runtime.block_on(Postgres::connect(&url)).unwrap();
-    let row = database.query_one("SELECT headers::text FROM pgmq.q_reports", &[]);
-    let headers: Value = serde_json::from_str(runtime.block_on(row).unwrap().get(0)).unwrap();
+    let headers: Value = serde_json::from_str(messages().unwrap()[0].get(0)).unwrap();
     assert_eq!(headers["idempotency-key"], "start-report-1");
 }

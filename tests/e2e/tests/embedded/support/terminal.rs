@@ -106,7 +106,8 @@ impl<'a> Terminal<'a> {
 
         // A person would run the next command later than this test does, when the host has caught
         // up. So a command that changes nothing is repeated until its output matches.
-        let only_looks = matches!(command, "pumphouse status" | "pumphouse dead-letters");
+        let only_looks =
+            matches!(command, "pumphouse status" | "pumphouse dead-letters" | "pumphouse logs");
         let deadline = Instant::now() + TIMEOUT;
         loop {
             let output = self.execute(command, &typed.join("\n"));
