@@ -128,18 +128,24 @@ fn granted_tcp_servers_are_tried() {
 }
 
 fn a_granted_aws_role_is_assumed() {
+    const CREATE_ROLE: &str = r#"
+import json
+admin = "arn:aws:iam::123456789012:user/admin"
+statement = {"Effect": "Allow", "Principal": {"AWS": admin}, "Action": "sts:AssumeRole"}
+policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+boto3.client("iam").create_role(RoleName="work", AssumeRolePolicyDocument=policy)
+"#;
+    let role = "arn:aws:iam::123456789012:role/work";
+    let problem = format!("can't assume {role} for acme/work");
     let moto = block_on(Moto::start()).unwrap();
-    let mut env = env_with("", "grants.aws_role = 'arn:aws:iam::123456789012:role/work'");
-    env.set_var("AWS_ACCESS_KEY_ID", "test");
-    env.set_var("AWS_SECRET_ACCESS_KEY", "hunter2");
-    env.set_var("AWS_REGION", "us-east-1");
+    moto.boto3(CREATE_ROLE).unwrap();
 
-    env.set_var("AWS_ENDPOINT_URL_STS", "http://127.0.0.1:1");
-    assert_rehearsal(
-        &env,
-        OUTAGE,
-        "can't assume arn:aws:iam::123456789012:role/work for acme/work",
-    );
-    env.set_var("AWS_ENDPOINT_URL_STS", &moto.endpoint());
+    let mut env = env_with("", &format!("grants.aws_role = '{role}'"));
+    env.set_vars(&moto.variables());
     assert_rehearsal(&env, 0, "0 errors");
+
+    env.set_var("AWS_SECRET_ACCESS_KEY", "hunter2");
+    assert_rehearsal(&env, MISTAKE, &problem);
+    env.set_var("AWS_ENDPOINT_URL", "http://127.0.0.1:1");
+    assert_rehearsal(&env, OUTAGE, &problem);
 }
