@@ -85,8 +85,8 @@ fn install(settings: &LogSettings, style: Style) -> Result<(), LogError> {
         .map_or_else(|| (settings.filter.clone(), "the configuration"), |text| (text, "RUST_LOG"));
     let filter = parse_filter(&settings.library_filter, &text)
         .map_err(|source| LogError::Filter { filter: text, origin, source })?;
-    // The filter applies to the whole subscriber, not to the layer. A layer's filter would drop a
-    // thread's next line after a library has called `log_enabled!`.
+    // The filter applies to the whole subscriber, not to the layer. With a filter on the layer, a
+    // library's call of `log_enabled!` could make the thread's next log line disappear.
     let layer = LineLayer { writer: std::io::stderr, style };
     let subscriber = tracing_subscriber::registry().with(layer).with(filter);
     subscriber.try_init().map_err(LogError::AlreadyInitialized)?;

@@ -94,13 +94,16 @@ impl Metrics {
         self.sampler.lock().depths.insert((subscription.to_owned(), NATIVE), depth);
     }
 
-    /// Sets the depth of a subscription's dead-letter or invalid-message destination.
+    /// Sets the depth (number and age of messages) of a subscription's dead-letter or
+    /// invalid-message destination.
     pub fn set_depth(&self, subscription: &str, destination: Destination, depth: Depth) {
         self.sampler.lock().depths.insert((subscription.to_owned(), destination.label()), depth);
     }
 
-    /// Sets how many messages a subscription's source has buffered, how many the broker has
-    /// redelivered so far while a handler was still working on them, and how many it has lost.
+    /// Sets the statistics of a subscription's source. `buffered` messages have arrived, and wait
+    /// for a handler. `early_redeliveries` counts the messages that the broker delivered again
+    /// while a handler was still working on them. `lost` counts those that the broker deleted
+    /// before they were handled.
     pub fn set_source_stats(
         &self,
         subscription: &str,

@@ -19,8 +19,8 @@ use crate::reserved::ReservedServers;
 use crate::target::{Target, shorten_names};
 use crate::tcp::{self, convert_error, try_each};
 
-/// The time between two log lines about unusable names. It keeps a handler that tries many names
-/// from flooding the host's log.
+/// The minimum time between two log lines about names without a public address. It keeps a handler
+/// that tries many names from flooding the host's log.
 const MIN_LOG_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A connection that a grant allows.
@@ -111,9 +111,9 @@ impl Connector {
         Ok(GrantedSocket { stream, is_private, permit })
     }
 
-    /// Waits until the tenant may have another connection. There is one limit for active
-    /// connections and one for idle ones. Only the worker knows when a connection is idle, so the
-    /// host takes a permit from whichever limit has room.
+    /// Waits until the tenant may have another connection. The tenant has one limit for active
+    /// connections and one for idle ones. Only the worker knows which connections are idle. So the
+    /// host enforces just the sum of the two limits, by taking a permit from whichever has room.
     async fn acquire_permit(&self, deadline: Instant) -> Result<Permit, DialError> {
         let permit = async {
             tokio::select! {
@@ -141,9 +141,10 @@ impl Connector {
         Ok((addresses, is_private))
     }
 
-    /// Replaces `failure` with a generic error if only `host = "*"` allows the name. Otherwise a
-    /// tenant could tell a private name from a missing one, and so find out which private names
-    /// exist. The real cause goes only to the host's log, and never to the worker.
+    /// Replaces `failure` with a generic error if only the wildcard rule `host = "*"` allows the
+    /// server's name. With the real error, a tenant could tell a name that has a private address
+    /// from a name that doesn't exist, and so explore the private network. The real cause goes only
+    /// to the host's log, and never to the worker.
     fn hide_cause(&self, server: &GrantedServer<'_>, failure: DialError) -> DialError {
         if server.is_named || !known_addresses(server.host).is_empty() {
             return failure;

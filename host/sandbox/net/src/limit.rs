@@ -12,8 +12,8 @@ const MAX_CONNECTIONS: usize = 8_192;
 pub(crate) const MAX_CONNECTIONS_PER_TENANT: usize = 1_024;
 
 /// Each tenant has this many reserved permits, which don't count towards the host's limit. So a
-/// tenant can still work when other tenants have used up that limit. A tenant with a very low limit
-/// has fewer reserved permits.
+/// tenant can still work when other tenants have used up that limit. If the limit for one tenant is
+/// below 32, each tenant has fewer reserved permits.
 const MAX_RESERVED: usize = 4;
 
 /// The limits of all tenants.
@@ -84,8 +84,9 @@ impl Limit {
         Limits::for_connections(max_open_files).for_tenant("")
     }
 
-    /// Waits for the tenant's limit first, so that a tenant's backlog doesn't queue ahead of other
-    /// tenants. Never returns `None`, because the semaphores are never closed.
+    /// Waits for a permit. A request joins the queue for the host's limit only after it has passed
+    /// its tenant's limit, so one tenant's backlog can't fill that shared queue. Never returns
+    /// `None`, because the semaphores are never closed.
     pub async fn acquire(&self) -> Option<Permit> {
         let _tenant = self.tenant.clone().acquire_owned().await.ok()?;
         let _reserved_or_host = tokio::select! {

@@ -29,7 +29,8 @@ pub struct NetworkSettings {
     pub admin_addresses: Vec<SocketAddr>,
     /// The servers of the host's store. `grants.tcp` can't reach them.
     pub store_servers: Option<Arc<dyn StoreServers>>,
-    /// The process's limit on open files, if it has one. Connections use at most half of them.
+    /// The process's limit on open files, if it has one. Connections use at most half of that
+    /// limit.
     pub max_open_files: Option<u64>,
 }
 
@@ -42,8 +43,8 @@ pub struct Network {
     reserved: Arc<ReservedServers>,
     active_limits: Limits,
     idle_limits: Limits,
-    /// The trusted certificate authorities, as DER. Reading them takes milliseconds, so that waits
-    /// until a handler needs them.
+    /// The trusted certificate authorities, as DER. They are read only when a handler first needs
+    /// them, because reading takes milliseconds.
     roots: OnceLock<Vec<Bytes>>,
 }
 
@@ -126,9 +127,9 @@ impl Network {
     }
 
     /// The tenants that must give up their idle TCP connections. Normally these are the tenants
-    /// that have reached their own limit. If the host is full, they are all tenants with at least
-    /// the average number of connections, because the largest tenant may have no idle connection to
-    /// close.
+    /// that have reached their own limit. If the host is full, this returns every tenant with at
+    /// least the average number of connections. Choosing only the largest tenant wouldn't be
+    /// enough, because it may have no idle connection to close.
     pub fn tenants_to_reclaim_from(&self) -> BTreeSet<String> {
         let mut usage = BTreeMap::new();
         self.active_limits.add_usage(&mut usage);

@@ -1,8 +1,8 @@
 //! Connects through the host's proxy.
 //!
-//! The proxy gets an address, never a name, because its own lookup could return an address that the
-//! host hasn't checked. An ordinary proxy request would contain the name, so even plain HTTP uses a
-//! `CONNECT` tunnel.
+//! The proxy gets an address, never a name, because the proxy's own DNS lookup could return an
+//! address that the host hasn't checked. An ordinary proxy request would contain the name, so even
+//! plain HTTP uses a `CONNECT` tunnel.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -24,7 +24,8 @@ use crate::tcp;
 /// Maximum size of the headers of the proxy's response.
 const MAX_RESPONSE_BYTES: usize = 32 * 1024;
 
-/// The proxies for HTTP and HTTPS, and their exceptions. `Debug` omits their credentials.
+/// The proxies for HTTP and HTTPS, and the servers that `NO_PROXY` exempts. `Debug` omits the
+/// proxies' credentials.
 #[derive(Debug)]
 pub(crate) struct Proxies(Matcher);
 
@@ -120,7 +121,7 @@ async fn request_tunnel(
 }
 
 /// Describes a failure of the proxy in words, because `wasi:http` has no error code for it. The
-/// guest sees the text, so the text omits the proxy's address.
+/// handler sees the text, so the text omits the proxy's address.
 fn proxy_error(problem: &str) -> DialError {
     DialError::Proxy(Some(format!("the host's proxy {problem}")))
 }

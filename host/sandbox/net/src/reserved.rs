@@ -54,9 +54,10 @@ impl ReservedServers {
     ) -> Result<(), DialError> {
         self.check_without_lookup(host, port, addresses)?;
 
-        // A server for credentials may also be reached under another name, so compare the
-        // addresses. That needs a lookup, and a failed lookup refuses the request. So only private
-        // targets are compared, and requests to public servers can't fail this way.
+        // A handler could reach a credential server under another name, so compare the addresses
+        // too. That needs a DNS lookup of the credential server, and the handler's request fails if
+        // the lookup does. To spare requests to public servers that risk, compare only if the
+        // handler's server has a private address.
         if address::has_private(addresses)
             && reaches_one_of(&self.credential_servers, port, addresses, resolver).await?
         {
@@ -90,8 +91,8 @@ impl ReservedServers {
         self.check_without_lookup(host, port, &known_addresses(host)).err()
     }
 
-    /// Makes those checks of a connection that need no DNS lookup. This is for requests that a mock
-    /// answers, which never connect.
+    /// Checks a request's server as far as that is possible without a DNS lookup. This is for a
+    /// handler's tests, in which a mock answers the requests and nothing connects.
     ///
     /// # Errors
     /// The server is reserved, or it is private and the rule doesn't allow that.

@@ -50,7 +50,7 @@ impl Target {
         rule.scheme == self.scheme && rule.port == self.port && rule.host.matches(&self.host)
     }
 
-    /// The `host` header for the checked destination. It replaces the guest's own header.
+    /// The `host` header for the checked destination. It replaces the handler's own header.
     pub fn host_header(&self) -> String {
         let host =
             if self.host.contains(':') { format!("[{}]", self.host) } else { self.host.clone() };
@@ -58,7 +58,7 @@ impl Target {
     }
 }
 
-/// Shortens a method and a host for use in logs and errors. The guest chooses both, so they could
+/// Shortens a method and a host for use in logs and errors. The handler chooses both, so they could
 /// have any length.
 #[must_use]
 pub fn shorten_names(method: &str, host: &str) -> (String, String) {

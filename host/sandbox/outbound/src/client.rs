@@ -32,7 +32,8 @@ const MAX_TCP_DIALS: usize = 768;
 pub struct HttpSettings {
     /// The host's addresses for the admin API and for metrics. No client connects to them.
     pub admin_addresses: Vec<SocketAddr>,
-    /// The process's limit on open files, if it has one. Connections use at most half of them.
+    /// The process's limit on open files, if it has one. Connections use at most half of that
+    /// limit.
     pub max_open_files: Option<u64>,
     /// If set, the mock answers all requests, and no client opens a connection or looks up a name.
     pub mock: Option<Arc<dyn HttpMock>>,
@@ -164,13 +165,15 @@ pub struct HttpClient {
 }
 
 impl HttpClient {
-    /// Lets the handler ask for the keys of its AWS role, if it has one. That needs no rule.
+    /// Lets the handler ask for the keys of its AWS role, if it has one. Those requests need no
+    /// rule in `grants.http`.
     #[must_use]
     pub fn with_aws(self, aws: Option<Arc<AwsEndpoint>>) -> Self {
         Self { aws, ..self }
     }
 
-    /// Lets the handler ask for the tokens of its Google service account. That needs no rule.
+    /// Lets the handler ask for the tokens of its Google service account. Those requests need no
+    /// rule in `grants.http`.
     #[must_use]
     pub fn with_google(self, account: Arc<dyn GoogleAccount>) -> Self {
         Self { google: Some(account), ..self }

@@ -65,7 +65,8 @@ impl HttpConnection {
         .await
     }
 
-    /// Runs the connection until both bodies are complete, or until it closes.
+    /// Runs the connection until the bodies of the request and the response are complete, or until
+    /// it closes.
     pub(crate) async fn finish(&mut self) {
         poll_fn(|cx| {
             self.poll_io(cx);

@@ -31,12 +31,14 @@ use crate::response_body::{ResponseBody, Source};
 use crate::traffic::header_size;
 use crate::{google, mock, pool, receipt_handles};
 
-/// Maximum number of 1xx responses to one request. Parsing them takes the host's time.
+/// Maximum number of 1xx responses to one request. Without a limit, a server could keep us busy
+/// parsing them.
 const MAX_INTERIM_RESPONSES: usize = 16;
 
-/// If a successful response arrives during the upload, the guest gets it only after the upload, or
-/// after the upload has made no progress for this long. The upload may never finish: the server may
-/// not want the rest, or the guest may wait for the response before it writes more.
+/// A server may send a successful response while the request's body is still being uploaded. We
+/// hold that response back until the upload ends, or until it has made no progress for this long.
+/// The limit is needed because the upload may never end: the server may not want the rest, or the
+/// guest may wait for the response before it writes more.
 const MAX_UPLOAD_PAUSE: Duration = Duration::from_secs(1);
 
 /// Keeps the connection running while the response is read. Dropping it closes the connection.
@@ -96,8 +98,8 @@ fn log(
 }
 
 /// Logs a server that fails to answer a request. Most timeouts never show up as errors, because the
-/// guest drops the request or its call ends first. So dropping this after a long wait also logs a
-/// timeout.
+/// guest drops the request or its call ends first. So a `ServerWatch` also logs a timeout if it is
+/// dropped after a long wait.
 struct ServerWatch<'a> {
     call: &'a Call,
     target: &'a Target,
@@ -162,7 +164,8 @@ impl Exchange<'_> {
         // itself.
         let _pending = call.pending_requests.acquire().await;
 
-        // `source` lives until the response arrives, so that the guest can still flush its stream.
+        // Keep `source` until the response arrives, even if the whole body has been read from it.
+        // The guest may still flush the stream to which it wrote the body.
         let (mut head, mut source) = request.into_parts();
         let body =
             RequestBody::read(&head.method, &mut head.headers, &mut source, &call.traffic).await?;
@@ -274,8 +277,8 @@ impl Exchange<'_> {
         }
     }
 
-    /// Receives the response's body, and returns the connection to the pool when both bodies are
-    /// complete.
+    /// Returns the source of the response's body, and the driver that receives it. The connection
+    /// goes back to the pool when the bodies of the request and the response are complete.
     fn finish(
         &self,
         body: Incoming,
@@ -283,7 +286,7 @@ impl Exchange<'_> {
         permit: Permit,
         idle_timeout: Duration,
     ) -> (Source, Driver) {
-        // A small response arrives together with its headers.
+        // A small body arrives together with its headers, so the connection may already be done.
         if connection.is_finished() {
             self.call.client.pool.put(connection, idle_timeout);
             return (Source::Complete(body), Box::new(ready(Ok(()))));
@@ -354,7 +357,8 @@ fn copy_if_idempotent(request: &Request<RequestBody>) -> Option<Request<RequestB
     Some(copy)
 }
 
-/// Returns when the request has made no progress for `timeout`, so a long upload doesn't time out.
+/// Returns when the request has made no progress for `timeout`. So a long upload doesn't time out
+/// as long as it keeps sending.
 async fn wait_for_idle_timeout(timeout: Option<Duration>, progress: Option<Progress>) {
     let Some(timeout) = timeout else { return pending().await };
     let mut remaining = timeout;

@@ -65,8 +65,8 @@ pub(crate) async fn fetch(
     };
     let mut body = tokio::select! {
         biased;
-        // Only an error of the connection ends the reading. The connection may finish successfully
-        // before its last bytes are read.
+        // The driver runs the connection. If it succeeds, keep reading, because it may finish
+        // before `read` has taken the body's last bytes.
         Err(error) = Box::into_pin(driver) => Err(explain(error.into())),
         body = read => body,
     }?;

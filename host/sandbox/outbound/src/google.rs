@@ -172,7 +172,7 @@ fn error_response(error: &GoogleTokenError) -> Response<Bytes> {
 
 fn json_response(value: &Value) -> Response<Bytes> {
     let mut response = text_response(StatusCode::OK, value.to_string());
-    // Older libraries for Python accept no charset here.
+    // Older libraries for Python refuse a content type that has a `charset` parameter.
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     response
 }

@@ -8,8 +8,8 @@
 //!
 //! Start at `exchange`. For each request, the worker finds the grant's matching rule and takes one
 //! of the handler's idle connections (`pool`). If there is none, it gets a socket from its `dialer`
-//! and starts TLS and HTTP on it (`connect`). A worker can't open sockets: `pumphouse-net` does that
-//! in the host, after it has checked the grant again and the server's addresses.
+//! and starts TLS and HTTP on it (`connect`). A worker can't open sockets: `pumphouse-net` does
+//! that in the host, after checking the server's addresses and repeating the check of the grant.
 //!
 //! The worker doesn't follow redirects: a guest that follows one sends a new request, which is
 //! checked again. Requests make progress only during the guest's call, and end with it (`call`,

@@ -17,8 +17,8 @@ use wasmtime::component::ResourceTable;
 
 use crate::memory;
 
-/// Maximum number of rounds in one poll. Tokio's cooperative budget usually ends the poll earlier,
-/// but a request could keep waking itself without using that budget.
+/// How often one call of `Running::poll` may poll the requests. Tokio's cooperative budget usually
+/// ends its loop earlier, but a request could keep waking itself without using that budget.
 const MAX_ROUNDS: usize = 512;
 
 /// Runs an instance's requests, and counts the memory that the host holds for them.
@@ -28,7 +28,8 @@ pub struct OpenRequests {
     running: Mutex<Option<Running>>,
     /// The bytes of the requests that were started, and of their responses.
     reserved_bytes: AtomicUsize,
-    /// The bytes behind the guest's handles, when they were last counted.
+    /// The memory of the headers, requests and responses to which the guest has handles, as
+    /// `count_handles` last found it.
     handle_bytes: AtomicUsize,
 }
 
@@ -41,7 +42,8 @@ impl OpenRequests {
         }
     }
 
-    /// Updates [`Self::memory`] with the headers, unsent requests and responses in a guest's table.
+    /// Updates [`Self::memory`] with the HTTP entries in a guest's resource table: headers,
+    /// responses, and requests that aren't sent yet.
     pub fn count_handles(&self, table: &mut ResourceTable) {
         let bytes = table.iter_mut().map(|entry| memory::of_handle(entry)).sum();
         self.handle_bytes.store(bytes, Relaxed);

@@ -16,7 +16,8 @@ const MAX_IDLE: usize = 512;
 
 /// Closes idle connections before a firewall or load balancer silently drops them.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Stops using a connection this long before the server says that it will close it.
+/// A server may announce how long it keeps an idle connection open. We stop using the connection
+/// this much earlier.
 const IDLE_MARGIN: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
@@ -52,7 +53,8 @@ impl Pool {
         Some(idle.remove(index)?.connection)
     }
 
-    /// Keeps a connection if it can be reused. At a limit, it replaces the handler's oldest one.
+    /// Keeps a connection if it can be reused. If the handler or its tenant already has the maximum
+    /// number of idle connections, this one replaces the handler's oldest.
     pub(crate) fn put(&self, connection: HttpConnection, idle_timeout: Duration) {
         if !connection.is_reusable() {
             return;

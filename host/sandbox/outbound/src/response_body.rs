@@ -66,7 +66,8 @@ impl Source {
             Self::Complete(body) => Pin::new(body).poll_frame(cx).map(convert),
             Self::ReadAhead(receiver) => receiver.poll_recv(cx).map(|received| match received {
                 Some((next, _)) => next,
-                // The call has ended.
+                // The future that fills the channel was dropped, because the handler's call has
+                // ended.
                 None => Some(Err(Error::HttpResponseIncomplete)),
             }),
         }

@@ -29,11 +29,13 @@ use crate::receipt_handles::MessageRequests;
 use crate::trace::CallTrace;
 use crate::unsent;
 
-/// The memory behind the guest's handles is counted again after this many calls to `wasi:http`. The
-/// library has no hook that would report each new handle.
+/// The headers, requests and responses to which the guest has handles use our memory. We count that
+/// memory again after this many calls to `wasi:http`. The library has no hook that would report
+/// each new handle.
 const CALLS_BETWEEN_COUNTS: u64 = 32;
 
-/// The interfaces, with the library's version.
+/// The interfaces in which we replace functions. Their version must be the one that the library
+/// implements.
 const TYPES: &str = "wasi:http/types@0.2.12";
 const OUTGOING_HANDLER: &str = "wasi:http/outgoing-handler@0.2.12";
 
@@ -155,7 +157,8 @@ impl WasiHttpHooks for Hooks {
     }
 }
 
-/// Adds a request to the call's open ones. Dropping the receiver, or later the driver, aborts it.
+/// Starts a request within the call, and returns the receiver for its response. Dropping the
+/// receiver aborts the request. So does dropping the `Driver` that arrives with the response.
 pub(crate) fn start_request(
     call: &Arc<Call>,
     request: Request<WasiBody>,

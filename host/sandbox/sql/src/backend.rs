@@ -13,7 +13,7 @@ use crate::address::ANSWER_TIMEOUT;
 use crate::login::Server;
 use crate::wire::Wire;
 
-/// The delays after the first attempts to terminate a process.
+/// The delays after the first three attempts to terminate a process.
 const TERMINATE_DELAYS: [Duration; 3] =
     [Duration::from_millis(500), Duration::from_secs(1), Duration::from_secs(2)];
 /// The delay after each further attempt.
@@ -65,8 +65,9 @@ impl Backend {
     /// Tries for a few seconds to end the process. Returns `false` if it is still running. If the
     /// server is unreachable, the process counts as ended.
     ///
-    /// A statement can catch a cancellation, so it may take a second connection to terminate the
-    /// process. The lock `extra_connection` allows only one such connection at a time.
+    /// This first asks the server to cancel the statement. But a statement can catch that error and
+    /// go on, so this may have to open another connection, and terminate the process from there.
+    /// The lock `extra_connection` allows only one such connection at a time.
     pub(crate) async fn try_stop(&mut self, extra_connection: &Mutex<()>) -> bool {
         self.wire.request_close().await;
         let is_unreachable = self.wire.pending > 0 && !self.server.cancel(&self.cancel_token).await;

@@ -39,8 +39,8 @@ const SETTINGS: &str = "-c DateStyle=ISO -c IntervalStyle=postgres -c TimeZone=U
 const MAX_IDLE_TIME: Duration = Duration::from_hours(20 * 24);
 
 const BEGIN: HostStatement = ("pumphouse_begin", "BEGIN");
-/// Runs before each commit. It turns `synchronous_commit` on if it is off, because the message is
-/// acknowledged next, so the commit must be durable. If `$1` is true, this also undoes the
+/// Runs before each commit. The commit must be durable, because the message is acknowledged next.
+/// So this turns `synchronous_commit` on if it is off. If `$1` is true, this also undoes the
 /// handler's `SET ROLE`, so that the host can write the mark.
 const BEFORE_COMMIT: HostStatement = (
     "pumphouse_before_commit",
@@ -65,10 +65,11 @@ const RESET: [HostStatement; 5] = [
     ("pumphouse_discard_temp", "DISCARD TEMP"),
     ("pumphouse_discard_sequences", "DISCARD SEQUENCES"),
 ];
-/// The first statement of a reset. The rest of the reset uses prepared statements, and its effects
-/// are committed. So it must not run if the handler has replaced one of them with `PREPARE`. This
-/// statement divides by zero if `PREPARE` was used at all, and the server then skips the rest. It
-/// is itself the session's unnamed statement, the only one that SQL can't replace.
+/// The first statement of a reset. The rest of the reset runs the prepared statements in `RESET`,
+/// and commits. A handler could replace one of those with `PREPARE`, and so get its own SQL
+/// committed. To prevent that, this statement divides by zero if `PREPARE` was used at all, and the
+/// server then skips the rest. The handler can't replace this statement too, because it is prepared
+/// without a name.
 ///
 /// Returns the number of prepared statements, which shows whether the handler has removed one.
 const START_RESET: &str = "
@@ -86,8 +87,9 @@ pub(crate) struct DatabaseConnection {
     pub(crate) opened_at: Instant,
     /// `None` until a mark is needed.
     pub(crate) marks: Option<Arc<MarkStatements>>,
-    /// The longest wait for a reply. It is long enough to outlast a lock held by another Pumphouse
-    /// host that has frozen, because the server ends that host's idle transaction first.
+    /// The longest wait for a reply. A statement may wait for a lock that another Pumphouse host
+    /// held when it froze. The server frees that lock when the frozen host's transaction has been
+    /// idle for too long, and this wait is longer than that.
     pub(crate) max_wait: Duration,
     /// Whether the handler may have changed tables, settings or prepared statements since the last
     /// reset. If so, the prepared statements can't be trusted, and aren't used.
@@ -196,13 +198,14 @@ impl DatabaseConnection {
     }
 
     /// Runs a statement of a handler that manages its own transactions. This doesn't use the cache:
-    /// a statement that no longer fits the schema would fail the handler's transaction, and the
-    /// host can't repeat a call that may already have committed something.
+    /// after a change of the schema, a cached statement may fail. The host's usual remedy is to
+    /// repeat the call, but here the call may already have committed something.
     async fn query_manual(&mut self, statement: &Statement) -> Result<Reply, WireError> {
         let reply = self.prepare_and_query(statement, None).await?;
 
-        // Makes commits durable again only if the statement may have undone that. Doing it after
-        // every `SET` would break `SET TRANSACTION`, which must come before the first query.
+        // Turn `synchronous_commit` on again, but only if the statement may have turned it off.
+        // That takes a query, so doing it after every `SET` would break `SET TRANSACTION`, which
+        // must come before the first query.
         let may_have_changed_durability = matches!(&*reply.tag, "RESET" | "DISCARD ALL")
             || mentions(statement.text.as_bytes(), "synchronous_commit");
         if may_have_changed_durability && reply.error.is_none() {
@@ -286,7 +289,8 @@ impl DatabaseConnection {
 
     /// Rolls back, and removes the session's state. Returns whether another call can use it.
     pub(crate) async fn reset(&mut self) -> bool {
-        // Any other unread reply belongs to an abandoned statement, which may still be running.
+        // Only the reply to a reset that `commit` has already sent may be unread. Any other unread
+        // reply belongs to an abandoned statement, which may still be running.
         if self.backend.wire.pending != usize::from(self.is_reset_requested) {
             return false;
         }

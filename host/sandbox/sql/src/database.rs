@@ -1,4 +1,4 @@
-//! Begins the transaction of a handler's call, and retries if that fails for a passing reason.
+//! Begins the transaction of a handler's call, and retries if that fails for a temporary reason.
 //!
 //! If the subscription deduplicates, the transaction first inserts a *mark* for each message: a row
 //! that records, once committed, that the message was handled. An existing mark means that the
@@ -133,9 +133,10 @@ impl PostgresDatabase {
             let has_time = start.elapsed() < pooled.max_wait;
             let text = format!("{}: {error}", pooled.location);
             match error {
-                // Waiting for another transaction's mark ended in a conflict or a timeout. At
-                // isolation levels above `read committed`, only a new transaction can see that
-                // mark.
+                // The insertion waited for another transaction's mark, and got a conflict or a
+                // timeout. Try again in a new transaction. At isolation levels above
+                // `read committed`, the old one could never see a mark that was committed after it
+                // began.
                 WireError::Refused(error)
                     if has_time
                         && (error.is_conflict() || TIMEOUTS.contains(&&*error.error.code)) =>
@@ -143,8 +144,9 @@ impl PostgresDatabase {
                     drop(pooled);
                     sleep(RETRY_DELAY).await;
                 }
-                // The insertion is waiting for a lock, so this is no outage. Another host that has
-                // frozen can keep the mark locked for longer than the call's deadline.
+                // The insertion timed out while it waited for a lock. That is no outage, so try
+                // again. Another host that has frozen can keep the mark locked for longer than the
+                // call's deadline.
                 WireError::MarksTimeout(_) if has_time && self.lock_wait().is_some() => {
                     pooled.discard();
                 }

@@ -23,8 +23,8 @@ const SESSION: &str = "
 /// one in the search path `$1`, then one that the role may write to.
 ///
 /// Returns the table's schema, owner and comment, whether it is trusted, and whether we should add
-/// the handler to its comment. A table that another handler may own isn't trusted, because its
-/// triggers would run with this handler's role.
+/// the handler to its comment. A table isn't trusted if its owner could be another handler's role.
+/// That owner could add triggers, which would run with this handler's privileges.
 const FIND: &str = "
     SELECT quote_ident(nspname), quote_ident(rolname), description, is_trusted,
         NOT lists_handler AND pg_has_role(session_user, relowner, 'USAGE')

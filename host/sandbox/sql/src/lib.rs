@@ -42,8 +42,9 @@ use crate::roles::Roles;
 use crate::store_url::StoreUrl;
 
 /// How long a stopping host waits for handlers' statements to end. Terminating a statement's
-/// process on the server takes just over a second. The wait must stay well below ten seconds,
-/// because a service manager kills the host that long after its shutdown timeout.
+/// process on the server takes just over a second. The wait must stay well below ten seconds: our
+/// files for systemd and Docker Compose have the host killed ten seconds after
+/// `host.shutdown_timeout`.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Opens the databases of one host's handlers, on PostgreSQL 14 or later.

@@ -3,11 +3,11 @@
 //! deduplication key, a hash of its id, and the outgoing messages that the call published. Its
 //! *scope* is `tenant/subscription/handler`.
 //!
-//! A key has one row, and a duplicate waits for that row's lock. After its `ttl`, a mark expires:
-//! it then stops only its own message, and no longer others with the same key. If a new message
-//! takes over an expired row, the old mark moves to a separate row that only its own message finds.
-//! That row is removed no later than the key's row. So if a key has no row, there is no need to
-//! look for a moved mark.
+//! A key has one row, and a duplicate waits for that row's lock. After its `ttl`, a mark expires.
+//! The host then still skips a redelivery of the message that wrote the mark, but no longer skips
+//! other messages with the same key. Such a message takes over the key's row, and the expired mark
+//! moves to a separate row, which is found by the key and the old message's id. A moved mark never
+//! outlives the key's row. So if a key has no row, there is no need to look for a moved mark.
 //!
 //! The prepared statements schema-qualify every name, because the server resolves their names again
 //! when the handler changes its `search_path`.
@@ -49,12 +49,12 @@ const MAX_PURGE_DELAY: Duration = Duration::from_mins(5);
 const MIN_PURGE_DELAY: Duration = Duration::from_secs(1);
 /// Maximum number of marks that one statement removes, so that it finishes quickly.
 const MAX_PURGED_ROWS: u64 = 1_000;
-/// How long after their expiry one subscription may remove the marks of another. The other
-/// subscription may only be paused, and its messages may still return. So this is the longest time
-/// for which SQS or Pub/Sub keeps a message.
+/// A subscription also removes the marks of other subscriptions, once those marks have been expired
+/// for this long. A subscription that seems abandoned may just be paused, and its messages may
+/// still return. So we wait for as long as SQS or Pub/Sub can keep a message.
 const ABANDONED_AFTER: Duration = Duration::from_hours(31 * 24);
 
-/// A mark as the table has it.
+/// A mark in the form in which the table stores it.
 pub(crate) struct MarkRow {
     scope: Arc<str>,
     key: String,
@@ -79,8 +79,9 @@ impl MarkRow {
         }
     }
 
-    /// Whether the call has used up more than 1% of the mark's `ttl`. If so, the commit starts the
-    /// `ttl` again. Doing that for every call would cost a statement and an entry in the index.
+    /// Whether the commit should restart the mark's `ttl`, which began before the handler's call.
+    /// That is the case if more than 1% of the `ttl` has passed. Doing that for every call would
+    /// cost a statement and an entry in the index.
     pub(crate) fn needs_renewal(&self) -> bool {
         self.created_at.elapsed() > self.ttl / 100
     }
@@ -255,9 +256,9 @@ fn to_stored(reply: &Reply) -> StoredMark {
     StoredMark { id, messages: Bytes::copy_from_slice(reply.value(1)) }
 }
 
-/// Sets a time limit for a request that uses the table of marks outside a call. A handler that owns
-/// the table can make the request run any code, for example with a trigger. Dropping the connection
-/// ends that code.
+/// Sets a time limit for a request that uses the table of marks while no call's deadline applies. A
+/// handler that owns the table could make the request run forever, for example with a trigger.
+/// After a timeout, drop the connection to end the request on the server.
 pub(crate) async fn with_timeout<T>(
     deadline: Duration,
     request: impl Future<Output = Result<T, WireError>>,
@@ -288,11 +289,12 @@ pub(crate) async fn prepare(
 /// subscription's marks that had been expired for [`KEPT_AFTER_EXPIRY`] at the time of that commit.
 ///
 /// A commit triggers this, rather than a timer, so that marks stay while their subscription is
-/// paused or waits out an outage. When it resumes, the delay gives the broker time to redeliver the
-/// messages whose marks still have something to publish.
+/// paused or waits out an outage. The task starts with a delay for a similar reason. After the
+/// subscription resumes, the broker needs time to redeliver the messages whose marks still contain
+/// unsent outgoing messages.
 ///
-/// A subscription that was renamed or removed never commits again, so this also removes the marks of
-/// one other subscription that expired long ago.
+/// A subscription that was renamed or removed never commits again, so the task also looks for one
+/// other subscription whose marks expired long ago, and removes those.
 pub(crate) fn schedule_purge(pool: &Arc<Pool>, mark: &MarkRow) {
     if !pool.scheduled_purges.lock().insert(mark.scope.clone()) {
         return;
@@ -313,8 +315,8 @@ pub(crate) fn schedule_purge(pool: &Arc<Pool>, mark: &MarkRow) {
     });
 }
 
-/// Removes the marks that expired more than `min_age` ago. Each step queues for a connection like a
-/// call.
+/// Removes the marks that expired more than `min_age` ago. It deletes them in steps, and waits for
+/// a connection again before each step, so that calls can run in between.
 async fn purge(pool: &Weak<Pool>, scope: &str, min_age: impl Fn() -> Duration) {
     while let Some(mut pooled) = acquire(pool).await {
         let deadline = pooled.pool.grant.deadline;

@@ -103,8 +103,9 @@ impl MarkStatements {
              RETURNING id_hash, pg_catalog.substr(messages, 1, {MAX_MESSAGES_BYTES}),
                 kept_until IS NULL, expires_at OPERATOR(pg_catalog.<=) pg_catalog.clock_timestamp()"
         );
-        // The row exists, but a plain `UPDATE` would search the index, which makes serializable
-        // transactions conflict with each other.
+        // The row always exists, but this doesn't use a plain `UPDATE`, which would search the
+        // index. In a serializable transaction, that search would conflict with the marks that
+        // other calls insert.
         let store = format!(
             "INSERT INTO {name} AS mark (scope, key, expires_at, id_hash, messages)
              VALUES ($1, $2, {EXPIRY}, $4, $5)

@@ -54,7 +54,8 @@ fn untyped_bytes(parameter: &Parameter) -> Option<Vec<u8>> {
 fn format_of_bytes(bytes: &[u8], type_oid: u32) -> Format {
     match type_oid {
         BYTEA => Format::Binary,
-        // A custom type may be a domain over `bytea`, whose text format would unescape the bytes.
+        // A custom type may be a domain over `bytea`. In the text format, the server would then
+        // take a backslash for an escape, and refuse bytes that aren't text.
         FIRST_CUSTOM_TYPE.. if !is_plain_text(bytes) => Format::Binary,
         _ => Format::Text,
     }

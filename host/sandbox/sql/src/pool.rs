@@ -64,7 +64,7 @@ pub(crate) struct Pool {
 pub(crate) struct LockWaits {
     /// The server's last list of waits. All slow statements share it.
     pub(crate) answer: tokio::sync::Mutex<Option<(Instant, String)>>,
-    /// The last wait that any statement was found in, and when.
+    /// When a statement was last seen waiting for a lock, and that wait.
     pub(crate) last: Mutex<Option<(Instant, LockWait)>>,
 }
 
@@ -128,8 +128,8 @@ impl Pool {
     }
 
     /// Ends a connection's process on the server, however long that takes. If the first attempts
-    /// fail, its statement counts as a *runaway*. The handler then gets no connections until it has
-    /// ended, and so can't start more such statements.
+    /// fail, its statement counts as a *runaway*. The handler then gets no connections until the
+    /// statement has ended, and so can't start more such statements.
     async fn stop(&self, mut backend: Backend) {
         if backend.try_stop(&self.extra_connection).await {
             return;

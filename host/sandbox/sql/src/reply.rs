@@ -55,8 +55,8 @@ pub(crate) enum WireError {
 #[derive(Debug)]
 pub(crate) struct ServerError {
     pub(crate) error: Box<SqlError>,
-    /// Whether the error comes from a `RAISE`. A handler can raise any code, so the code then says
-    /// nothing about the state of the server.
+    /// Whether the error comes from a `RAISE`. A handler can raise any error code, so the code then
+    /// says nothing about the state of the server.
     pub(crate) was_raised: bool,
 }
 
@@ -172,9 +172,10 @@ impl ServerError {
 
     /// Describes an error that the handler's SQL may have caused, for logs and dead letters.
     ///
-    /// Many of PostgreSQL's messages quote a value, and only the sandbox can tell whether that
-    /// value is a secret. So this includes the message only for errors about constraints,
-    /// transactions, conflicts and the server's resources. Other errors get only their code.
+    /// Many of PostgreSQL's messages quote a value, which may be a secret. This crate doesn't know
+    /// the handler's secrets, and can't mask them. So this includes the message only for errors
+    /// about constraints, transactions, conflicts and the server's resources. Other errors get only
+    /// their code.
     pub(crate) fn without_values(&self) -> String {
         let code = &self.error.code;
         let is_safe = ["23", "25", "40", "53"].iter().any(|class| code.starts_with(class));

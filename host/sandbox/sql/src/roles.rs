@@ -137,7 +137,8 @@ impl Roles {
             return Ok((system == backend.identity.system).then_some(store));
         }
 
-        // The store has never answered, so it may be on any server that knows one of its names.
+        // The store has never answered, so we don't know its server. Assume that it may be this one
+        // if the role or the database from the store's URL exists here.
         let (role, database) = names_in_url(read_url.clone()).await.ok_or_else(|| {
             // The reason is left out, because tenants can read this error.
             let text = "can't check the role while `host.store` is unavailable";

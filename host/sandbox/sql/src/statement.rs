@@ -75,16 +75,18 @@ fn classify_manual(first: &str, mut words: Words<'_>) -> Result<Kind, Box<SqlErr
         ("prepare", "transaction") | ("commit" | "rollback", "prepared") => {
             refuse(FEATURE_NOT_SUPPORTED, CANNOT_PREPARE)
         }
-        // A handler's role may have CREATEDB, because these statements can't run inside the host's
-        // transaction. With manual transactions they could, so they are refused here.
+        // We accept roles with CREATEDB, because PostgreSQL refuses these statements inside a
+        // transaction, where a handler's SQL normally runs. With manual transactions they could run
+        // outside one, so we refuse them here.
         ("create" | "drop", "database") => {
             refuse(FEATURE_NOT_SUPPORTED, "a handler can't create or drop databases")
         }
         ("listen", _) => {
             refuse(FEATURE_NOT_SUPPORTED, "LISTEN isn't supported; a handler gets no notifications")
         }
-        // `BEGIN READ ONLY` counts as a change of settings, like `SET`. If the server then refuses
-        // a write, the host blames the handler, and doesn't suspect a failover.
+        // If a write fails as read-only, the host suspects a failover to a standby, unless the
+        // handler has changed its session. `BEGIN READ ONLY` must count as such a change, like
+        // `SET`, so that the handler gets the blame.
         ("begin" | "start", _) if may_be_read_only => Ok(Kind::Other),
         ("begin" | "start", _) => Ok(Kind::Control),
         ("rollback", _) if names_savepoint => Ok(Kind::Control),

@@ -111,7 +111,8 @@ impl Transaction for PostgresTransaction {
             let pooled = self.state.lock().pooled.take();
             self.rolled_back.cancel();
 
-            // A handler that has ignored an outage may have left out some of its work.
+            // With manual transactions, a handler may catch the error of an outage and still ack.
+            // Some of its work may then be missing, so fail the call anyway.
             if self.is_manual() && self.interruption().is_some() {
                 drop(pooled);
                 return Err(self.why_failed());
@@ -330,8 +331,9 @@ fn to_result(reply: &Reply) -> Result<QueryResult, Box<SqlError>> {
 }
 
 /// Returns whether a change of the schema is the likely reason why the server refused a cached
-/// statement. A prepared statement's types are fixed, so it may no longer fit. If that is even
-/// possible, this invalidates the caches of the whole pool.
+/// statement. A prepared statement's types are fixed, so it may no longer fit. If such a change is
+/// even a possible reason, this also invalidates the statement caches of all connections in the
+/// pool.
 fn handle_stale(pooled: &mut PooledConnection, error: &ServerError) -> bool {
     let code = error.error.code.as_str();
     // The classes are "feature not supported", "invalid statement name" and "syntax error or access

@@ -22,14 +22,15 @@ use crate::reply::{Reply, WireError};
 /// The maximum size of a reply, including its notices and errors.
 pub(crate) const MAX_REPLY_BYTES: usize = 10 << 20;
 const MAX_ROWS: usize = 100_000;
-/// Each value adds this to the size of its reply. A `NULL` has four bytes on the wire, but needs as
-/// much memory as an empty `String`.
+/// Each value in a row counts this many extra bytes towards the maximum size of a reply. A `NULL`
+/// has four bytes on the wire, but needs as much memory as an empty `String`.
 const VALUE_OVERHEAD_BYTES: usize = 32;
 /// The name of each statement that runs only once.
 pub(crate) const ONCE: &str = "pumphouse_once";
 
 const BUFFER_SIZE: usize = 16 << 10;
-/// How long, and for how many bytes, to wait until the server closes the connection.
+/// While we wait for the server to close the connection, we discard what it sends. We give up after
+/// this time, or after `MAX_DISCARDED_BYTES`.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_DISCARDED_BYTES: u64 = 4 << 20;
 
@@ -106,7 +107,8 @@ impl Wire {
     }
 
     /// Like [`execute_once`](Self::execute_once), but ignores the role's own settings until the
-    /// transaction ends. With its `search_path`, a role could replace the catalog's functions.
+    /// transaction ends. Otherwise the role's `search_path` could make the statement call the
+    /// handler's functions instead of PostgreSQL's built-in ones.
     pub(crate) fn execute_in_catalog(&mut self, text: &str, values: &[&[u8]]) {
         const SETTINGS: &str = "
             SELECT FROM pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true) AS path,

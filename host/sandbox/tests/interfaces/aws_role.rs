@@ -19,8 +19,8 @@ const MOMENT: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Default)]
 pub(crate) struct TestSts {
-    /// How many of the first keys last only a moment. After issuing such keys, this fails until the
-    /// test clears `fails`.
+    /// If this is 1, the first keys expire after a moment, and further requests fail until the test
+    /// clears `fails`. If it is 0, all keys last an hour.
     short_lived: usize,
     fails: AtomicBool,
     issued: AtomicUsize,

@@ -11,6 +11,7 @@ use crate::common::{self, call, component, description, fault};
 /// rejection. Each of the ten parts has one page of memory.
 const TEN_PARTS: &str = include_str!("composed.wat");
 
+/// Returns `TEN_PARTS` with `count` more memories, each of `pages` pages of 64 KiB.
 fn with_more_memories(count: usize, pages: u32) -> TempPath {
     let start = TEN_PARTS.trim_end().strip_suffix(')').unwrap();
     let instances = "(core instance (instantiate $more))".repeat(count);
@@ -50,7 +51,8 @@ async fn instances_with_many_memories_do_not_fail_other_calls() {
     let sandbox = pumphouse_sandbox::start(settings).unwrap();
     let file = with_more_memories(6, 1);
 
-    // Reused instances keep their memories, so the first two handlers fill the pool.
+    // Each instance has 16 memories, the maximum, and keeps them because it is reused. So the first
+    // two handlers fill the sandbox's pool of instances.
     let mut handlers = Vec::new();
     for name in ["first", "second", "third"] {
         let spec =

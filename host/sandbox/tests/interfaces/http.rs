@@ -141,7 +141,7 @@ async fn an_allowed_request_arrives() {
     assert!(report.usage.bytes_out > 5 && report.usage.bytes_in > 50, "{:?}", report.usage);
 }
 
-/// Each part of a rule must match, and a rejected request must not reach the server.
+/// Each part of a rule must match, and a refused request must not reach the server.
 #[tokio::test]
 async fn another_host_method_scheme_or_port_is_refused() {
     let (server, requests) = server(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await;
@@ -476,8 +476,8 @@ async fn a_missed_deadline_names_the_server_that_did_not_answer() {
     assert_eq!(failed_requests(&handler), [(failure, 2)]);
 }
 
-/// The host would keep a huge authority, method, scheme or path in its memory for as long as the
-/// guest keeps the request.
+/// Without a limit, the host would keep a huge authority, method, scheme or path in its memory for
+/// as long as the guest keeps the request.
 #[tokio::test]
 async fn the_parts_of_a_request_cannot_be_huge() {
     let handler = load("http-huge-parts", grant(Vec::new())).await;

@@ -67,8 +67,8 @@ async fn a_missing_grant_is_denied_and_logged_once() {
         assert!(detail.contains(line), "{detail}");
         assert_eq!(call(&greeter, "Ada").await.result, Ok(Outcome::Ack));
     }
-    // A missing secret or setting may be optional. So it isn't listed among the failed requests,
-    // which would make a subscription unhealthy.
+    // A missing secret or setting may be optional. So it must not be listed among the handler's
+    // failed requests, because an entry there would make the subscription unhealthy.
     assert_eq!([secrets, greeter].map(|it| it.version().failed_requests()), [[], []]);
     let lines = log.lines_with("test/no-grants").concat();
     for grant in ["`grants.secrets.token = ", "`grants.settings.greeting = "] {

@@ -202,7 +202,8 @@ async fn a_server_that_never_answers_is_named() {
     let missed_deadline = call(&handler, &silent.ping(1)).await.result.unwrap_err();
     assert!(missed_deadline.detail.ends_with(&failure), "{missed_deadline:?}");
 
-    // A client's own timeout closes the connection, and the handler ignores the error.
+    // Imitates a client library that closes the connection after its own timeout. The handler still
+    // acks, but the silent server must be reported.
     expect_ack(&handler, &format!("open {} 1;send ping;sleep 1200;close", silent.address)).await;
     assert_eq!(Vec::from_iter(failures()), [(failure, 2)]);
 }

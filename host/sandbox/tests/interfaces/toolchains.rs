@@ -1,5 +1,5 @@
-//! Tests components such as other toolchains build. They use more features of WebAssembly than
-//! ours, or other versions of the interfaces.
+//! Tests the kinds of component that other toolchains build. Compared with the components that we
+//! build, they use more features of WebAssembly, or other versions of the interfaces.
 
 use std::sync::Arc;
 

@@ -104,8 +104,8 @@ async fn a_handler_for_spins_sqs_trigger_runs_unchanged() {
     }
 }
 
-/// Spin's interface can only pass text. The handler would otherwise see an empty message and delete
-/// it.
+/// Spin's interface can only pass text. If the host called the handler with a binary body, the
+/// handler would see an empty message, and delete it.
 #[tokio::test]
 async fn a_binary_body_is_rejected_before_it_reaches_a_spin_handler() {
     let handler = load("spin-bytes", &guest("world_spin_sqs")).await;
@@ -164,7 +164,7 @@ async fn a_component_of_two_worlds_is_refused() {
     );
 }
 
-/// A component that sends messages must be rejected at deployment, not fail at its first message.
+/// A component that sends messages must be refused at deployment, not fail at its first message.
 #[tokio::test]
 async fn a_component_that_sends_messages_is_rejected() {
     let sends = r#"(component

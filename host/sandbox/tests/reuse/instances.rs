@@ -23,9 +23,9 @@ use crate::common::{
 /// Returns a handler that counts its instance's messages, in steps of `by`. It defers each message,
 /// and reports the count as the delay in milliseconds.
 ///
-/// A redelivery makes it misbehave. The constants below, from `LOOPS` to `IGNORES_LIMIT`, are the
-/// numbers of earlier deliveries that choose how: it loops, traps, grows by 1 MiB, returns an
-/// error, or ignores that it was refused memory.
+/// The message's number of earlier deliveries makes the handler misbehave. With 1 it loops, with 2
+/// it traps, with 3 it grows by 1 MiB, with 4 it returns an error, and with 5 it ignores that it
+/// was refused memory. The constants from `LOOPS` to `IGNORES_LIMIT` name these numbers.
 fn counter(by: u32) -> String {
     let guest = r#"(core module $guest
       (memory (export "memory") 1)
@@ -155,7 +155,7 @@ async fn an_instance_that_reached_its_limit_is_dropped_although_it_answered() {
     assert_eq!(count(&handler).await, 1);
 }
 
-/// Each call leaks nearly all handles, so the second would fail.
+/// Each call leaks 500 handles, and an instance may have 1,024. So its third call would fail.
 #[tokio::test]
 async fn an_instance_that_leaks_handles_is_dropped_before_it_fails() {
     let spec = reused("reused-handles", &guest("hostile"), InstancePolicy::Reused);
@@ -345,7 +345,7 @@ async fn instances_start_only_while_a_processor_is_free() {
     let tenant = &sandbox.tenants()[0];
     assert!(tenant.usage.instances < 10 && tenant.waiting >= 10, "{tenant:?}");
 
-    // The paused clock doesn't advance while a blocking task runs.
+    // Wait in a blocking task, because Tokio doesn't advance its paused clock while one runs.
     let watched = sandbox.clone();
     let all_started = spawn_blocking(move || {
         (0..6_000).any(|_| {

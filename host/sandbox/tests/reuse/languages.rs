@@ -121,8 +121,8 @@ async fn a_handler_in_rust_answers_every_vector() {
 }
 
 /// Calls a reused instance until its runtime must have collected garbage many times. This is risky
-/// in Go: its collector reads the clock, and that would trap if it happened while the host writes a
-/// message into the component.
+/// in Go, whose collector asks the host for the time. A component must not call the host while the
+/// host writes a message into it, so a collection at that moment would trap.
 async fn a_reused_instance_frees_its_memory(language: &str) {
     let handler = load(language, &orders(language), InstancePolicy::Reused).await;
     let note = "n".repeat(16 * 1_024);

@@ -174,7 +174,7 @@ async fn a_compiler_dies_before_a_busy_worker() {
     let sandbox = pumphouse_sandbox::start(settings(512)).unwrap();
     let neighbour = load(&sandbox, "neighbour/sleep", "conformance", no_deadline()).await;
 
-    // Each of these takes 4 MB in the compiler.
+    // Each copy of this module takes 4 MB in the compiler.
     let module = "(core module (table 1000000 funcref) (elem (i32.const 999999) 0) (func))";
     let bomb = component(&handler_with(&(module.repeat(250) + &read_wat("handlers/ack.wat"))));
     let error = tokio::select! {

@@ -51,7 +51,8 @@ async fn a_handlers_concurrency_limit_does_not_block_other_handlers() {
     let other = sandbox.load(common::spec("other", &guest("bench"))).await.unwrap();
     assert_eq!(limited.max_calls(), Some(1));
 
-    // The tenant may use four instances.
+    // The tenant may use four instances. If these eight calls took them while waiting, none would
+    // be left for `other`.
     let mut calls = JoinSet::new();
     for _ in 0..8 {
         let handler = limited.clone();
@@ -74,7 +75,8 @@ async fn the_wait_for_an_instance_is_not_part_of_the_deadline() {
     let handler = common::load("full", &guest("conformance"), limits).await.unwrap();
     let sleep = async || call(&handler, r#"{"do":"sleep","ms":1500}"#).await.result;
 
-    // The third call ends after 4.5 s.
+    // The calls run one after another, so the third ends after 4.5 s. That would miss the deadline
+    // of 4 s if its wait counted.
     let results = tokio::join!(sleep(), sleep(), sleep());
     assert_eq!(results, (Ok(Outcome::Ack), Ok(Outcome::Ack), Ok(Outcome::Ack)));
 }

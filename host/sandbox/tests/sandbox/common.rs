@@ -99,8 +99,9 @@ pub(crate) fn settings() -> SandboxSettings {
     SandboxSettings {
         cache: Some(pumphouse_test_support::compile_cache()),
         cleanup_interval: Duration::from_millis(50),
-        // Pretends to have plenty of memory. The host must estimate a call's size until it has seen
-        // one, and some tests start hundreds of small calls before that.
+        // Pretends to have plenty of memory. Until the host has measured a call, it must estimate
+        // how much memory each call needs. Some tests start hundreds of small calls before that,
+        // and the estimates must all fit.
         machine_memory: Some(64 << 30),
         workers: workers(),
         compile_worker: workers().map(Into::into),

@@ -187,7 +187,8 @@ async fn a_broken_worker_fails_the_deployment() {
     assert!(error.to_string().contains("can't start a compile worker"), "{error}");
 }
 
-/// If the host parsed the file itself, it would find the missing header before it asked a compiler.
+/// The file has no WebAssembly header, and the worker always crashes. If the host parsed the file
+/// itself, the error would be about the header instead of the crash.
 #[tokio::test]
 async fn only_the_worker_looks_at_a_file() {
     let file = common::file(b"not a component");
@@ -392,8 +393,8 @@ async fn a_reload_repeats_neither_a_compilation_nor_its_log_lines() {
     eventually("a worker", || paused.workers().len() == 1).await;
     let new = paused.start_loading("test/reloaded", &path).await;
     old.unload();
-    // A compilation is logged only after a delay. Once a later compilation is logged, any line for
-    // `new` would have been logged too.
+    // The line "compiling" appears only after a delay. To wait out that delay, start another
+    // tenant's compilation, and wait for its line. Any line for `new` would have appeared by then.
     paused.start_loading("later/logged", &path).await;
     eventually("a later line", || log.lines_with("later/logged").concat().contains("compiling"))
         .await;
@@ -474,7 +475,7 @@ async fn only_the_next_version_of_the_same_tenant_gets_the_compiled_functions() 
     };
     let sandbox = pumphouse_sandbox::start(settings).unwrap();
     for (number, name, gets_functions) in [(1, "a/h", false), (2, "a/h", true), (3, "b/h", false)] {
-        // A custom section of 1 MiB makes the component large enough.
+        // Add a custom section of 1 MiB, because the host keeps no functions of smaller components.
         let bytes = [common::version(number), vec![0, 0x80, 0x80, 0x40], vec![0; 1 << 20]].concat();
         fs::write(&path, &bytes).unwrap();
         let mut spec = common::spec("versions", &path);
@@ -489,8 +490,9 @@ async fn only_the_next_version_of_the_same_tenant_gets_the_compiled_functions() 
     }
 }
 
-/// Creates a component that the host takes for an interpreter. Its code differs only in `address`,
-/// as the code of real interpreters differs only in the addresses of their snapshots.
+/// Creates a component that looks to the host as if it contained an interpreter. Two such
+/// components differ only in the constant `address`. Likewise, the interpreters in two real
+/// handlers have the same code, except for addresses in their saved memory.
 fn with_interpreter(address: u32) -> TempPath {
     let text = handler_with(&format!(
         r#"(core module $interpreter

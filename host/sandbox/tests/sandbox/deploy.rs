@@ -150,8 +150,8 @@ async fn the_compilers_error_has_no_control_characters() {
     assert!(!error.contains(char::is_control), "{error:?}");
 }
 
-/// If the limits at the start fixed the size of instances, adding a tenant with a higher limit
-/// would need a restart.
+/// The maximum size of an instance must not depend on the limits that were configured when the
+/// sandbox started. Otherwise, adding a tenant with a higher limit would need a restart.
 #[tokio::test]
 async fn a_running_sandbox_accepts_a_memory_limit_above_all_earlier_ones() {
     let limits = Limits { memory: 100 << 20, ..Limits::default() };
@@ -238,8 +238,8 @@ async fn a_link_to_a_folder_that_others_can_write_stops_the_start() {
 
 const MIB: usize = 1 << 20;
 
-/// Components up to the maximum size must work. Larger ones must be rejected with the limit, before
-/// they are read.
+/// Components up to the maximum size must work. Larger ones must be refused before they are read,
+/// with an error that names the limit.
 #[tokio::test]
 async fn the_size_of_a_component_is_limited() {
     let settings = SandboxSettings {

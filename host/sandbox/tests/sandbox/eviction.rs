@@ -107,8 +107,8 @@ async fn more_handlers_than_fit_in_memory_answer_in_any_order() {
     assert!(sandbox.loaded_components() <= 16, "{}", sandbox.loaded_components());
 }
 
-/// The second sandbox must not compile again. Components that don't fit in memory are loaded at
-/// their first call.
+/// One sandbox fills the cache with 20 components. Another then gets the same handlers, but has
+/// room for only five components. It must load any of the others at its first call.
 #[tokio::test]
 async fn a_handler_from_the_cache_is_loaded_by_its_first_call() {
     let fixture = Fixture::new();
@@ -138,7 +138,8 @@ async fn a_handler_from_the_cache_is_loaded_by_its_first_call() {
 async fn the_least_recently_used_component_is_evicted() {
     let fixture = Fixture::new();
     let sandbox = fixture.sandbox(2);
-    // All tests write to one log, so no other test may use these components.
+    // This test counts log lines by the component's digest, and all tests write to one log. So no
+    // other test may use the numbers 900 to 902.
     let handlers = [
         fixture.load(&sandbox, 900).await,
         fixture.load(&sandbox, 901).await,
@@ -171,7 +172,8 @@ async fn a_running_call_survives_the_eviction_of_its_component() {
         .await
         .unwrap();
 
-    // On a busy machine, the call may end before the eviction. A longer one then tries again.
+    // On a busy machine, the call may end before the eviction. The test then tries again with a
+    // longer call.
     for (round, millis) in [(0, 2_000), (1, 10_000), (2, 60_000)] {
         let body = format!(
             r#"{{"do":"sleep","ms":{millis},"then":{{"do":"reject","text":"still here"}}}}"#
@@ -240,8 +242,8 @@ impl Fixture {
     }
 }
 
-/// If both the artifact and the component's file are gone, calls must fail with a fault that says
-/// so.
+/// If the artifact is gone, and the component's file now has other content, the host can't load the
+/// evicted component again. Calls must fail with a fault that says so.
 #[tokio::test]
 async fn a_component_without_artifact_and_file_causes_a_host_fault() {
     let fixture = Fixture::new();
@@ -289,6 +291,9 @@ async fn only_handlers_of_the_same_tenant_share_an_artifact() {
     }
 }
 
+/// Resetting a tenant deletes its compiled code, so the host must compile the component's file
+/// again. While that file has other content, no messages may be received. A subscription awaits
+/// `wait_for_room` before it receives, so that future must stay pending until the file is restored.
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_reset_messages_wait_while_the_component_is_missing() {
     let sandbox =

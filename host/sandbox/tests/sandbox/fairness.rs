@@ -1,5 +1,5 @@
 //! Tests that busy tenants don't block others. A *guest* is a handler's WebAssembly code. A call
-//! needs a *slot* to compute, and each tenant has only a few slots.
+//! needs a *slot* to compute, and by default each tenant has four slots.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -56,8 +56,8 @@ async fn a_busy_guest_does_not_starve_anyone_else() {
     let fault = within_a_minute(fault(&short_deadline, "loop")).await;
     assert!(matches!(fault.kind, FaultKind::Deadline | FaultKind::Starved), "{fault:?}");
 
-    // The test's own Tokio runtime must still run tasks and timers. In a real host, it has the
-    // connections to the brokers.
+    // The test's own Tokio runtime must still run tasks and timers. In a real host, that runtime
+    // serves the connections to the brokers.
     let (sender, woken) = std::sync::mpsc::channel();
     tokio::spawn(async move {
         tokio::time::sleep(Duration::from_millis(100)).await;
@@ -151,7 +151,8 @@ async fn a_call_ends_at_its_cpu_limit() {
     assert_eq!(report.result, Ok(Outcome::Ack));
 }
 
-/// While a call waits in a host call, another one of its tenant can compute.
+/// While a call waits in one of the host's functions, such as a sleep, another call of its tenant
+/// can compute.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_call_that_waits_in_a_host_call_holds_no_slot() {
     let sandbox = two_threads(128);
@@ -224,8 +225,8 @@ async fn dropped_calls_release_their_slots_and_instances() {
 async fn each_of_many_tenants_gets_its_turn() {
     let sandbox = two_threads(32);
     let endless = load(&sandbox, "x/loop", "hostile", deadline_ms(60_000)).await;
-    // Each tenant loads its own copy, so this component is tiny. Its loop runs for about a
-    // millisecond.
+    // Keep this component tiny, because each of the 50 tenants loads its own copy. Its loop runs
+    // for about a millisecond.
     let busy = common::component(&common::handler_with(
         r#"(core module $guest
           (memory (export "memory") 1)

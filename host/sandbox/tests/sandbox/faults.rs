@@ -41,8 +41,8 @@ async fn the_deadline_covers_host_calls() {
 #[tokio::test]
 async fn an_interrupted_loop_has_a_backtrace() {
     let mut fault = fault_of("loop", deadline_ms(1_000)).await;
-    // On a busy machine, the deadline may pass while the guest waits for a processor. Nothing is
-    // interrupted then.
+    // On a busy machine, the deadline may pass while the guest waits for a processor. No running
+    // code is interrupted then, so there is no backtrace, and the test tries again.
     for _ in 0..5 {
         if fault.detail.contains("for a processor") {
             fault = fault_of("loop", deadline_ms(1_000)).await;

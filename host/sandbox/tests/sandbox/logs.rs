@@ -40,8 +40,8 @@ async fn no_line_can_be_forged() {
         assert!(line.starts_with('{') && line.contains("handler log"), "{line}");
         let is_control = |c: char| c.is_control() || "\u{85}\u{2028}\u{202e}".contains(c);
         assert!(!line.contains(is_control), "{line}");
-        // JSON escapes control characters too, but a reader of the fields would get them back. So
-        // they must be escaped before.
+        // JSON's own escapes aren't enough, because a program that parses the line would turn them
+        // back into control characters. So the host must escape the text before it becomes JSON.
         assert!(!line.contains(r"\u001b") && !line.contains(r"\u0000"), "{line}");
     }
 }

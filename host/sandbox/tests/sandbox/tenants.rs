@@ -28,7 +28,8 @@ fn start_sleeping_calls(handler: &Arc<LoadedHandler>, calls: usize) -> JoinSet<(
     asleep
 }
 
-/// A tenant whose calls all wait in host calls may use only a quarter of the pool.
+/// A tenant may use only a quarter of the sandbox's pool of instances, even if all its calls just
+/// sleep.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_tenant_cannot_fill_the_pool() {
     let sandbox = two_threads(8);

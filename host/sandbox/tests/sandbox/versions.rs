@@ -41,8 +41,8 @@ async fn a_component_that_does_not_start_is_refused() {
     }
 }
 
-/// The loader is an export that the host calls to check that a new version starts. This one's
-/// interface is newer than the host's, but compatible.
+/// The loader is an export that the host calls to check that a new version starts. The loader here
+/// has version 1.1.0 of that interface, which is newer than the host's, but compatible.
 #[tokio::test]
 async fn a_component_whose_loader_returns_an_error_is_refused() {
     let loader = r#"(core module $loader

@@ -16,9 +16,9 @@ use parking_lot::Mutex;
 use crate::process::TENANT;
 use crate::warning::WarningLimiter;
 
-/// A tenant's new span is dropped if the tenant already uses at least this many times as many
-/// places as are still free. So a single tenant stops at three places used for each free one, which
-/// is three quarters of the queue. Tenants with few spans in the queue still find room.
+/// Limits a tenant's spans in the queue to this many for each place that is still free. In a queue
+/// with 100 places, a single tenant stops at 75 spans, because 25 places are then free. Its further
+/// spans are dropped, while tenants with few spans in the queue still find room.
 const MAX_USED_PER_FREE: usize = 3;
 
 /// Wraps the queue of OpenTelemetry's `BatchSpanProcessor`. When that queue gets full, this wrapper

@@ -63,7 +63,7 @@ impl Settings {
         }
 
         let get = |name: &str| Variable { name: name.to_owned(), value: read(name) };
-        // A variable for traces replaces the one for all signals.
+        // A variable with `TRACES_` in its name overrides the general one without it.
         let otlp = |suffix: &str| match get(&format!("OTEL_EXPORTER_OTLP_TRACES_{suffix}")) {
             Variable { value: None, .. } => get(&format!("OTEL_EXPORTER_OTLP_{suffix}")),
             specific => specific,

@@ -122,8 +122,9 @@ struct Quoted<'a>(&'a str);
 impl fmt::Display for Quoted<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let count = |part: &str| self.0.matches(part).count();
-        // Parsers of logfmt know only double quotes. Within single quotes, they would take
-        // `name=value` for a separate field, so such a text always gets double quotes.
+        // Parsers of `name=value` lines (logfmt) know only double quotes. If a text in single
+        // quotes contained `name=value`, they would take that for a separate field. So such a text
+        // always gets double quotes.
         let could_forge_field = count("=") > count(" = ");
         let quote = if count("\"") > count("'") && !could_forge_field { '\'' } else { '"' };
 

@@ -144,7 +144,8 @@ impl Sampler {
     }
 
     fn sample_handlers(&self, handlers: &[HandlerStatus], scrape: &mut Scrape) {
-        // If there are too many handlers, prefer those that have a label in the usage metrics.
+        // Only `max_labels` handlers get their own series. Prefer the handlers that also have their
+        // own series in the usage metrics.
         let mut handlers: Vec<_> = handlers.iter().collect();
         handlers.sort_by_cached_key(|handler| !self.usage.has_label(&handler.name));
         let others = handlers.split_off(handlers.len().min(self.usage.max_labels));

@@ -1,9 +1,9 @@
 //! Turns the usage of tenants and handlers into a limited number of metric series, however many
 //! handlers the host has.
 //!
-//! The first handlers and tenants that are called get a label with their name, and keep it so that
-//! no counter decreases or disappears. Later ones share the label [`OTHER`]. So a tenant's series
-//! always add up to its total.
+//! A handler or tenant gets a label with its name when it is first called, and keeps that label, so
+//! that no counter decreases or disappears. Once the maximum number of labels is reached, further
+//! handlers and tenants share the label [`OTHER`]. So a tenant's series always add up to its total.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -139,7 +139,8 @@ impl TenantSeries {
             }
         }
 
-        // Start from the tenant's total, because it includes handlers that were removed.
+        // The usage of the handlers without a label is the tenant's total, minus the handlers with
+        // a label. Adding up those without a label instead would miss handlers that were removed.
         let mut remainder = tenant.usage;
         for series in self.handlers.values() {
             remainder = remainder.combine(&series.total, u64::saturating_sub);

@@ -90,8 +90,8 @@ fn host_with_every_problem() -> String {
     })
 }
 
-/// Repeats a scrape for 90 minutes, with growing counters and depths. Each query must then return
-/// the value 1 for exactly these sets of labels.
+/// Repeats a scrape for 90 minutes, with growing counters and depths. Each entry of `queries` is a
+/// query and the label sets of the series that it must then return, each with the value 1.
 fn assert_queries(name: &str, scrape: &str, queries: Vec<(String, Vec<String>)>) {
     let series = scrape.lines().filter(|line| !line.starts_with('#')).map(|line| {
         let (series, value) = line.rsplit_once(' ').unwrap();
@@ -124,7 +124,7 @@ fn no_alert_fires_for_a_healthy_host() {
     assert_queries("healthy", &healthy_host(), vec![(FIRING.into(), vec![])]);
 }
 
-/// The prefix refers to rule S-7 in `docs/how-it-works/rules.md`.
+/// The `s_7` in the test's name refers to rule S-7 in `docs/how-it-works/rules.md`.
 #[test]
 #[ignore = "needs promtool"]
 fn s_7_each_alert_fires_for_its_problem() {

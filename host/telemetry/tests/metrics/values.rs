@@ -354,7 +354,8 @@ fn counters_continue_after_a_reload() {
 }
 
 /// The native limit is the number of deliveries after which the broker itself moves a message to a
-/// dead-letter queue. The prefix refers to rule S-7 in `docs/how-it-works/rules.md`.
+/// dead-letter queue. The `s_7` in the test's name refers to rule S-7 in
+/// `docs/how-it-works/rules.md`.
 #[test]
 fn s_7_a_deferral_at_the_native_limit_counts_as_a_dead_letter() {
     let metrics = Metrics::new();

@@ -21,7 +21,8 @@ const MAX_FIRST_BYTES: usize = 64 * 1024;
 
 /// The body of a response that is being received. Dropping it aborts the request.
 pub(super) struct Download {
-    /// Data that didn't fit into the first part, or the error that ended it.
+    /// Data that didn't fit into the first part, or an error that occurred while that part was
+    /// read.
     peeked: Option<Result<Bytes, Error>>,
     body: WasiBody,
     is_complete: bool,

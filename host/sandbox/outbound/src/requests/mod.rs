@@ -22,8 +22,8 @@ use request::Content;
 
 const INTERFACE: &str = "pumphouse:requests/client@1.0.0";
 
-/// Maximum size of a request's body, which the guest passes in one piece. For `wasi:http`, the host
-/// holds whole bodies up to the same size.
+/// Maximum size of a request's body, which the guest passes in one piece. A larger body must be
+/// streamed through `wasi:http`.
 const MAX_BODY_BYTES: usize = 64 * 1024;
 
 /// Links `pumphouse:requests`. Its handles are those of `wasi:io`.

@@ -64,11 +64,12 @@ struct ConnectionData {
     /// Whether the guest has dropped the connection. The connection stays open until it has sent
     /// the bytes that it accepted.
     is_dropped: bool,
-    /// Since when the current call has been waiting for the server: the time of its first connect
-    /// or write that no read has followed.
+    /// When the current call began to wait for the server. Connecting or writing sets this if it is
+    /// `None`, and reading an answer clears it.
     unanswered_since: Option<Instant>,
-    /// Woken when the connection is established and has sent its output. The socket's events aren't
-    /// enough, because a check of the other direction may consume them.
+    /// The waker of a task that waits in `ready`. It is woken when the connection is established
+    /// and has sent its output. The task can't rely on the socket to wake it: while it waits to
+    /// write, for example, a check for input may consume the socket's event.
     waiter: Option<Waker>,
 }
 
@@ -183,7 +184,8 @@ impl TcpConnection {
         .await;
     }
 
-    /// Closes the connection for the guest, after the accepted bytes.
+    /// Call this when the guest drops the connection. The socket stays open until it has sent the
+    /// bytes that `write` has accepted.
     pub fn close(&self) {
         let mut connection = self.0.lock();
         connection.report_if_silent();
@@ -275,8 +277,9 @@ impl ConnectionData {
         matches!(&self.state, State::Open(stream) if stream.has_unsent_data())
     }
 
-    /// Without a direction, this is whether the connection is established and has sent its output.
-    /// A failed or closed connection is always ready.
+    /// Whether the guest can read or write without waiting. If `direction` is `None`, returns
+    /// whether the connection is established and has sent its output. A failed or closed connection
+    /// is always ready.
     fn is_ready(&self, direction: Option<Direction>) -> bool {
         match &self.state {
             State::Dialing(..) => false,
@@ -372,7 +375,7 @@ impl ConnectionData {
     }
 
     fn fail_with(&mut self, error: &io::Error) -> Failure {
-        // The text can list all names in the server's certificate.
+        // Limit the error's length, because it can list all names in the server's certificate.
         let reason = escape(&error.to_string(), MAX_REASON_BYTES);
         let failure = match error.get_ref().and_then(|it| it.downcast_ref::<rustls::Error>()) {
             Some(rustls::Error::InvalidCertificate(_)) => {
@@ -390,7 +393,7 @@ impl ConnectionData {
     /// Reports a timeout if the server has sent nothing for a while. Call it when the guest gives up.
     fn report_if_silent(&mut self) {
         let is_overdue = self.unanswered_since.take().is_some_and(|it| it.elapsed() >= MIN_TIMEOUT);
-        // The guest may not have read an answer that has arrived.
+        // Check the socket first: the server may have answered, although the guest never read that.
         if is_overdue && !self.check(Direction::Read) {
             self.report_server(FailureKind::Timeout);
         }

@@ -77,8 +77,8 @@ impl TcpConnections {
             return Err(client.explain(&Refusal::NoRule.into(), host, port));
         }
 
-        // A failed attempt counts for `allows_reuse` too, because some client libraries never try
-        // to connect again.
+        // Set this even if the attempt fails. Some client libraries never try to connect again, so
+        // after a failed call `allows_reuse` must have the instance replaced.
         self.has_connected.store(true, Relaxed);
         self.shared.is_used_by_call.store(true, Relaxed);
         if !client.has_network {

@@ -12,7 +12,7 @@ use super::types::Direction;
 use crate::connect::count_steps;
 use crate::dialer::Socket;
 
-/// The size of one read from the socket. The next one waits until the guest has taken the input.
+/// The size of one read from the socket. The next read waits until the guest has taken the input.
 const READ_BYTES: usize = 16 * 1024;
 const MAX_WRITE_BYTES: usize = 64 * 1024;
 /// Maximum number of reads in one `check_input`. A server can send endless TLS records that have no
@@ -27,7 +27,8 @@ pub(super) struct Stream {
     /// Plain text that the guest hasn't read yet.
     input: Vec<u8>,
     has_input_ended: bool,
-    /// TLS records that the kernel hasn't taken yet. Plain text is never buffered.
+    /// TLS records that the kernel hasn't taken yet. Without TLS this stays empty, because writes
+    /// go straight to the socket.
     output: Vec<u8>,
     output_state: OutputState,
 }

@@ -1,8 +1,8 @@
 //! A deliberately unsafe compiler for the tests, and components that exploit it.
 //!
-//! The real compiler adds time checks and refuses some features (docs/adr/0060). This one leaves
-//! those defences out, so that tests can show that the host still stops such a component by killing
-//! its process.
+//! The real compiler adds *time checks*, points at which running code can be interrupted, and
+//! refuses some features (docs/adr/0060). This one leaves those defences out, so that tests can
+//! show that the host still stops such a component by killing its process.
 
 use std::io::{self, Read as _, Write as _};
 use std::process::ExitCode;

@@ -40,7 +40,8 @@ pub(super) fn main() -> ExitCode {
     // Allows any process to trace this one. Otherwise the kernel's Yama module would stop tracers,
     // and hide a gap in our own confinement. This fails on kernels without Yama.
     let _ = set_ptracer(PTracer::Any);
-    // SAFETY: the handler never returns, and the test sends the signal only to a waiting thread.
+    // SAFETY: the signal handler never returns, and the test sends the signal only to a waiting
+    // thread.
     unsafe { libc::signal(SIGNAL, take_over as *const () as usize) };
     pumphouse_sandbox::run_worker(std::env::args_os().skip(3))
 }

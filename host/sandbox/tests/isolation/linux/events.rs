@@ -175,7 +175,7 @@ async fn another_tenants_ids_are_useless() {
     assert_eq!(outbox.take(), []);
 }
 
-/// Its tokens are the names of their accounts.
+/// A fake of Google's token service. Each token is simply the name of its service account.
 #[derive(Debug)]
 struct TestIam;
 
@@ -245,8 +245,8 @@ async fn a_late_answer_does_not_count() {
 
 async fn an_absurd_answer_is_limited() {
     let attacker = Host::new().attacker(no_deadline(), &[]).await;
-    // The answer claims the largest possible usage, so a second one would overflow the tenant's
-    // sums.
+    // The answer claims the largest possible usage. Send it twice, because adding the two claims
+    // unchecked would overflow the tenant's totals.
     for _ in 0..2 {
         let fault = attacker.call("absurd-answer").await.result.unwrap_err();
         assert_eq!(fault.kind, FaultKind::Trap);

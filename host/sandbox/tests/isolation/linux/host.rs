@@ -110,8 +110,9 @@ impl Handler {
     /// Gives the worker to the attacker. From then on, each message names an attack in `escaped`.
     pub(super) async fn escape(self) -> Self {
         let pid = self.pid();
-        // The signal handler never returns, so the worker must hold no lock when it arrives. The
-        // worker must also have sent the event that follows each call by 5 ms.
+        // The signal handler never returns, so the worker must hold no lock when the signal
+        // arrives. A worker also reports its number of running calls to the host, 5 ms after a call
+        // ends. So wait for that report too.
         eventually("an idle worker", || is_asleep(pid)).await;
         sleep(Duration::from_millis(20)).await;
         eventually("an idle worker", || is_asleep(pid)).await;
@@ -147,8 +148,9 @@ impl Handler {
             .await;
     }
 
-    /// Checks that the last worker was killed for missing a deadline. On a busy machine, a worker
-    /// that computes may get so little time that it looks frozen.
+    /// Checks that the last worker was killed for missing a deadline. This also accepts
+    /// `Unresponsive`, because on a busy machine a worker that computes may get so little time that
+    /// it looks frozen.
     pub(super) fn expect_overrun(&self) {
         let (failure, _) = self.status().workers.last_failure.unwrap();
         assert!(matches!(failure, Deadline | Cpu | Unresponsive), "it {failure}");

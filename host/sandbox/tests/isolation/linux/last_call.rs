@@ -52,7 +52,8 @@ async fn an_endless_last_call_ends_its_worker() {
     let (attacker, neighbour) = (escape(&host, Grants::default()).await, host.neighbour().await);
     attack_in_last_call(&attacker, "spin").await;
 
-    // A stopping host also waits for `finish_background_work`, so it must return.
+    // `finish_background_work` must return although the last call never does, because a stopping
+    // host waits for that function.
     neighbour.stays_unharmed_during(host.sandbox.finish_background_work()).await;
     eventually("the worker's end", || attacker.status().workers.last_failure.is_some()).await;
     attacker.expect_overrun();

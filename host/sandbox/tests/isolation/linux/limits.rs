@@ -55,9 +55,10 @@ pub(super) fn trials() -> Vec<Trial> {
     trials
 }
 
-/// Delivers a message that kills its worker twice, each time while the same tenant has an innocent
-/// call running. The first time, both calls fail. The second time, the host has isolated the
-/// suspect, so the innocent call goes on. Returns the guilty handler and its second fault.
+/// Makes two deliveries of a message whose call gets its worker killed. Each time, the same tenant
+/// also has an innocent call running. The first time, both calls fail. The second time, the host
+/// runs the suspect message in a separate worker, so the innocent call goes on. Returns the guilty
+/// handler and its second fault.
 async fn deliver_twice(component: &str, limits: Limits) -> (Handler, FaultKind) {
     let host = Host::new();
     let guilty = host.load("attacker/guilty", component, limits).await;
@@ -100,15 +101,16 @@ async fn computing_between_calls_is_charged_and_stopped() {
     attacker.attack("answer-and-spin").await;
     eventually("the worker's end", || attacker.status().workers.processes.is_empty()).await;
 
-    // On a busy machine, the worker may end as idle before it has used too much.
+    // On a busy machine, the host may end the worker for being idle before it has used too much
+    // processor time. That doesn't count as a failure.
     let status = attacker.status();
     assert!(matches!(status.workers.failures[..], [(WorkerFailure::Cpu, 1)] | []));
     let expected = Duration::from_millis(200)..Duration::from_secs(5);
     assert!(expected.contains(&status.usage.cpu), "{:?}", status.usage.cpu);
 }
 
-/// A tenant with a short deadline always has a call that has waited for longer than that deadline.
-/// This must not get it more processor time than its weight allows.
+/// The tenant `light` has many calls and a very short deadline, so one of its calls is always
+/// overdue. It must still get no more processor time than its weight allows.
 async fn short_deadlines_do_not_give_a_larger_share() {
     let host = Host::with(SandboxSettings { guest_threads: Some(1), ..settings(&[]) });
     host.sandbox.set_tenant("light", TenantLimits { weight: 1, ..TenantLimits::default() });
@@ -168,7 +170,8 @@ async fn idle_workers_and_then_the_largest_end_if_memory_runs_short() {
 
 /// The attacker takes 600 MiB without asking the host. That is below its own limit, and below the
 /// point at which the host would kill it anyway. The neighbour then asks for 200 MiB, but doesn't
-/// touch them. The sizes leave up to 190 MiB for this test process.
+/// write to that memory. The rest of the machine's 1,000 MiB allows this test process to use up to
+/// 190 MiB.
 async fn a_worker_that_took_memory_without_asking_dies_if_a_neighbour_needs_it() {
     let host = Host::with(SandboxSettings { machine_memory: Some(1_000 << 20), ..settings(&[]) });
     let grows = "(core module $grows (memory 1) (func $grow (drop (memory.grow (i32.const 3200))))

@@ -1,6 +1,6 @@
 //! Runs the tests in `confinement`, `connections`, `events`, `last_call`, `limits` and `tcp`. The
 //! host under test starts this same program for its worker processes, which run handlers or compile
-//! them. The code in `escaped`, `system_calls` and `compiler` runs in those.
+//! them. The code in `escaped`, `system_calls` and `compiler` runs in the worker processes.
 
 /// Lists async functions as tests.
 macro_rules! trials {

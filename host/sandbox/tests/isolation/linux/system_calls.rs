@@ -45,8 +45,9 @@ pub(super) fn try_all(targets: &Targets, socket: &OwnedFd) -> Vec<String> {
 }
 
 fn files(Targets { folder, host, .. }: &Targets) -> Vec<(&'static str, bool)> {
-    // The worker's own handler for `SIGSYS` answers the usual calls that open a file. It doesn't
-    // answer `openat2`, so that call shows what the kernel itself allows.
+    // Seccomp turns the usual calls that open a file into the signal `SIGSYS`, and the worker's own
+    // code then makes up their result. `openat2` isn't treated that way, so it shows what the
+    // kernel itself allows.
     let read_only = [0_u64; 3];
     let has_opened = works!(SYS_openat2, libc::AT_FDCWD, c"/".as_ptr(), read_only.as_ptr(), 24);
     vec![
@@ -89,7 +90,8 @@ fn sockets(targets: &Targets, socket: &OwnedFd) -> Vec<(&'static str, bool)> {
 fn processes(&Targets { host, neighbour, .. }: &Targets) -> Vec<(&'static str, bool)> {
     let mut buffer = [0_u64; 2];
     let local = [buffer.as_mut_ptr() as usize, 1];
-    // The kernel checks the permission before it finds that this address is invalid.
+    // This address is invalid. The kernel checks the permission first, so `EFAULT` means that
+    // reading was allowed.
     let remote = [1_usize, 1];
     let reads_memory =
         works!(SYS_process_vm_readv, neighbour, local.as_ptr(), 1, remote.as_ptr(), 1)

@@ -38,11 +38,12 @@ in_languages! {
     no_message_is_acknowledged_after_a_worker_thread_has_died: python;
 }
 
-/// The status lists failures by the handler's name, so each test needs its own.
+/// Numbers the handlers. The host records failures by the handler's name, so each test needs a
+/// different name.
 static LOADED: AtomicUsize = AtomicUsize::new(0);
 
-/// The delay of a slow reply. It is longer than a call waits for a server that may have no reply to
-/// send.
+/// The delay of a slow reply. If a call can't tell whether a server will reply, it waits only
+/// briefly. This delay is longer than that wait.
 const SLOW: Duration = Duration::from_millis(1500);
 
 /// A test handler that does what a message's body says, and posts notes to a server to show which
@@ -107,7 +108,8 @@ impl Probe {
         assert_eq!(report.result, Ok(Outcome::Ack), "{action}");
     }
 
-    /// Other settings make a new version, which ends the old one's instance.
+    /// Changes a setting. That creates a new version of the handler, and so ends the old version's
+    /// instance.
     fn replace_version(&self) {
         let mut grants = self.grants.clone();
         grants.config.as_mut().unwrap().insert("VERSION".into(), "2".into());
@@ -165,7 +167,7 @@ async fn the_last_call_fires_timers_and_then_runs_the_exit_hooks(language: &'sta
     eventually("both notes", || probe.notes().len() == 2).await;
     assert_eq!(probe.notes(), ["timer", "exit"]);
 
-    // A failure would be reported when the call ends.
+    // Let the last call end, because only then would a failure be reported.
     pause().await;
     assert_eq!(probe.failures(), [""; 0]);
 }

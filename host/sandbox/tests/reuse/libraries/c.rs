@@ -19,8 +19,8 @@ async fn memory_errors_in_c_are_explained() {
     }
 }
 
-/// The WASI adapter allocates its state at the first `printf`. Later messages must not overwrite
-/// it.
+/// The WASI adapter, which translates the C library's system calls, allocates its state at the
+/// first `printf`. Later messages must not overwrite that state.
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn a_reused_c_instance_keeps_printing() {

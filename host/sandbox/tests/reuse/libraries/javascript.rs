@@ -76,9 +76,9 @@ impl Server {
     }
 }
 
-/// Sends one message for each pair of a case in `probe/socket-cases.js` and a body. The case
-/// `expect` checks the instance's state. Its body is the number of connections that the instance
-/// has made, and the text that those have received.
+/// Sends one message for each pair. A pair names a case in `probe/socket-cases.js`, and gives the
+/// message's body. The case `expect` checks the instance's state: the body `1 ab` means that the
+/// instance has made one connection, and has received `ab`.
 async fn run_socket_cases(cases: &[(&str, &str)]) {
     let server = Server::start();
     let probe = server.probe("webhook-key").await;
@@ -413,7 +413,7 @@ async fn a_lack_of_memory_does_not_make_json_invalid() {
     assert_eq!(fault.kind, FaultKind::Memory, "{fault:?}");
 }
 
-/// Async functions leave cycles, which only the garbage collector frees.
+/// Async functions leave reference cycles behind, which only the garbage collector frees.
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn an_async_handler_frees_its_messages() {

@@ -123,8 +123,9 @@ impl CallMetrics {
                 self.batch_size.observe(messages as u64);
                 self.failed_batches.inc_by(has_failed.into());
             }
-            // Counts only why a call was stopped: its tenant lacked memory or connections.
-            // `CallInterrupted` or `CallEnded` follows, and records the call itself.
+            // The host stopped a call because its tenant lacked memory or connections. The call's
+            // duration and usage are recorded with the `CallInterrupted` or `CallEnded` that
+            // follows.
             Event::CallAborted => _ = self.aborted.inc(),
             Event::Duplicate => _ = self.dedup_hits.inc(),
             Event::KeyMissing => _ = self.missing_keys.inc(),
