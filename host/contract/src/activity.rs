@@ -23,11 +23,13 @@ pub struct Activity {
     pub failed_requests: Vec<FailedRequest>,
 }
 
-/// A group of a handler's recent requests, or of its background tasks, that have failed in the same
-/// way. They are recorded even if the handler acknowledged its message.
+/// A group of a handler's recent outgoing requests, such as HTTP requests, that have failed in the
+/// same way. Failures of its background tasks are grouped like that too. Both are recorded even if
+/// the handler acknowledged its message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FailedRequest {
-    /// Whether the handler lacks a grant. Otherwise, a server or background work has failed.
+    /// True if the host denied the requests, because the handler lacks a grant. False if a server
+    /// or a background task has failed.
     pub is_denied: bool,
     /// Names the server or the grant, and says what to change. Has no secrets.
     pub detail: String,
@@ -116,9 +118,9 @@ pub struct DeliveryPage {
 
 /// The latest deliveries of a running host, for the admin API.
 pub trait Deliveries: Send + Sync {
-    /// Returns the deliveries of one subscription, or of all, since the read that returned the
-    /// cursor. Deliveries are only recorded for some seconds after each read, so the first read has
-    /// no cursor and returns none.
+    /// Returns the deliveries of one subscription, or of all, since the read that returned
+    /// `cursor`. The host records deliveries only for a short time after each read. So the first
+    /// read, which has no cursor, returns none and only starts the recording.
     fn read(&self, subscription: Option<&str>, cursor: Option<u64>) -> DeliveryPage;
 }
 

@@ -32,8 +32,10 @@ pub fn messages_per_call(batch: Option<BatchSettings>) -> usize {
 
 /// The maximum number of concurrent calls of a subscription with this `batch` and `concurrency`.
 ///
-/// After a batch has failed, each of its messages needs a separate call. Without this limit, those
-/// calls would all start together, and need an instance each.
+/// `concurrency` counts messages, so 400 with batches of 10 allows 40 calls. The result is at least
+/// 16, unless `concurrency` is lower. The limit matters after a batch has failed, because each of
+/// its messages then needs a separate call. Those calls would otherwise all start together, and
+/// need a sandbox instance each.
 #[must_use]
 pub fn max_calls(batch: Option<BatchSettings>, concurrency: usize) -> usize {
     concurrency.div_ceil(messages_per_call(batch)).max(DEFAULT_CONCURRENCY).min(concurrency)
@@ -92,8 +94,8 @@ impl BatchReport {
         })
     }
 
-    /// One report for each of the call's `messages`. Each has an equal share of the usage, and the
-    /// first has the output.
+    /// One report for each of the call's `messages`. Each has an equal share of the usage, and only
+    /// the first has the lines that the handler logged.
     #[must_use]
     pub fn split(self, messages: usize) -> Vec<CallReport> {
         let Self { result, usage, waited, mut output, hold, was_aborted } = self;

@@ -29,8 +29,8 @@ pub struct CanaryPlan {
     pub min_messages: u64,
 }
 
-/// Whether a canary with this share gets a message. The answer is the same on all hosts and in all
-/// releases, and for all messages with the same ordering key.
+/// Whether a canary that gets `percent` percent of the messages gets this one. The answer is the
+/// same on all hosts and in all releases, and for all messages with the same ordering key.
 #[must_use]
 pub fn is_chosen(message: &Message, percent: u8) -> bool {
     let key = message.ordering_key.as_ref().unwrap_or(&message.id);
@@ -134,8 +134,8 @@ impl CanaryRecorder {
         self.is_active_failing.store(!is_ack, Ordering::Relaxed);
     }
 
-    /// Whether the active version failed to acknowledge its latest message. While that is true, the
-    /// canary isn't blamed for its own failures.
+    /// Whether the active version failed to acknowledge its latest message. While that is true, an
+    /// outage may affect both versions, so the canary's failures count as inconclusive.
     #[must_use]
     pub fn is_active_failing(&self) -> bool {
         self.is_active_failing.load(Ordering::Relaxed)

@@ -36,14 +36,15 @@ pub struct Capabilities {
     /// The maximum delay of a *release*, which returns a message to its source for a later
     /// delivery.
     pub max_delay: Duration,
-    /// Whether the maximum delay counts from the receive, so that the handler's time reduces it
-    /// (SQS).
+    /// Whether `max_delay` is measured from the receive instead of from the release, as on SQS.
+    /// After a call of 5 s, the longest possible delay is then 5 s shorter.
     pub delay_counts_from_receive: bool,
     /// The maximum *lease*: the time for which the broker hides a delivered message from other
     /// readers.
     pub max_lease: Duration,
     /// Whether `Source::extend` can extend a lease without raising the delivery count. If not, a
-    /// pump receives only what its handler can start immediately, and messages wait only briefly.
+    /// received message can wait only briefly before its lease is too short for a call. The host
+    /// then receives only what the handler can start immediately.
     pub extends_lease: bool,
     /// How precise the delivery counter is.
     pub counter: Counter,
@@ -53,8 +54,8 @@ pub struct Capabilities {
     /// The order that the source keeps.
     pub ordering: Ordering,
     /// Whether one receive may return several messages with the same ordering key. If so, the host
-    /// receives one message at a time. Otherwise, deferring the first message would force it to
-    /// release the others too, and each would use up one of its `max_deliveries` without a call
-    /// (C-18).
+    /// receives one message at a time. If it received several and the handler deferred the first,
+    /// the host would have to release the others too, to keep their order. Each of them would then
+    /// use up one of its `max_deliveries` without a call (C-18).
     pub batch_may_share_key: bool,
 }

@@ -25,11 +25,13 @@ pub mod names {
     /// The original's type. It comes from the header [`BRIGHTER_TYPE`], or else `type`, or else
     /// [`AMQP_TYPE`]. Empty if the original has none of them.
     pub const ORIGINAL_MESSAGE_TYPE: &str = "originalMessageType";
-    /// The reason. A message with this header is a dead letter.
+    /// The reason for the rejection, such as `Unacceptable`. A message with this header is a dead
+    /// letter.
     pub const REJECTION_REASON: &str = "rejectionReason";
     /// A [`CauseCode`](super::CauseCode). A handler's own rejection has none.
     pub const REJECTION_CAUSE: &str = "rejectionCause";
-    /// The handler's description, or the host's. Omitted if it's empty.
+    /// The *description*: a text from the handler or the host that explains the rejection. Omitted
+    /// if it's empty.
     pub const REJECTION_MESSAGE: &str = "rejectionMessage";
     /// The time of the rejection in RFC 3339, UTC.
     pub const REJECTION_TIMESTAMP: &str = "rejectionTimestamp";
@@ -67,8 +69,8 @@ pub mod names {
     /// When and why a redriven message was first rejected.
     pub const FIRST_REJECTION: &str = "firstRejection";
 
-    /// The headers that a redriven message carries only for its next dead letter. Its handler
-    /// doesn't see them.
+    /// The history of a message's redrives. A redriven message carries these headers only so that
+    /// its dead letter has them if it is rejected again. Its handler doesn't see them.
     pub const HISTORY: [&str; 2] = [REDRIVE_COUNT, FIRST_REJECTION];
 
     /// Identifies a message that a handler has published. If the message is published again, for
@@ -133,8 +135,9 @@ impl From<Message> for Outgoing {
 
 impl Outgoing {
     /// Makes a dead letter smaller, after its destination has refused it. If the description is
-    /// long, shortens it. Otherwise, drops the less useful half of the remaining metadata. The
-    /// reason is the last field to go. Returns false if there is nothing left to drop.
+    /// long, shortens it. If it is short already, drops the less useful half of the remaining
+    /// metadata fields. `rejectionReason` is the last field to go. Returns false if there is
+    /// nothing left to drop.
     pub fn reduce_metadata(&mut self) -> bool {
         let Some(metadata) = self.rejection.as_mut().filter(|it| it.kept > 0) else {
             return false;
@@ -147,17 +150,18 @@ impl Outgoing {
         true
     }
 
-    /// Whether this is a dead letter without any metadata, because there was no room for it. It
-    /// is published exactly as the original came, even if the original has headers with reserved
-    /// names.
+    /// Whether this is a dead letter without any metadata, because there was no room for it. Sinks
+    /// publish its headers unchanged, even one whose name they normally reserve for themselves,
+    /// such as `pumphouse`.
     #[must_use]
     pub fn is_bare_copy(&self) -> bool {
         self.rejection.as_ref().is_some_and(|metadata| metadata.kept == 0)
     }
 }
 
-/// A cause of a rejection that matters for redrives (D-5) or for grouping. A handler chooses the
-/// reason and the description of its rejection, but can't set this.
+/// The cause of a rejection, in a form that programs can read. The host uses it to refuse unsafe
+/// redrives (D-5), and to group dead letters by their error. A handler chooses the reason and the
+/// description of its rejection, but can't set this code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CauseCode {
     /// The handler's transaction is committed, so a redrive must not repeat it (T-7).
@@ -165,7 +169,7 @@ pub enum CauseCode {
     /// The source couldn't decode the message, so its body needs correcting.
     Undecodable,
     /// The call failed. The description is the host's explanation followed by the fault's own text,
-    /// and this number is the byte offset of that text.
+    /// as in `handler failed (trap): boom`. This number is the byte offset of `boom`.
     Fault(u32),
 }
 
@@ -247,8 +251,8 @@ impl RejectionMetadata {
 
         if let Some(cause) = self.cause {
             let position = match cause {
-                // Right after the reason. Only the reason matters more, because readers recognize a
-                // dead letter by that header.
+                // Right after the reason, because a redrive needs these codes. Only the reason
+                // matters more, because readers recognize a dead letter by that header.
                 CauseCode::Committed | CauseCode::Undecodable => 1,
                 // Right after the description, because this value is an offset into it.
                 CauseCode::Fault(_) => 5,
@@ -313,8 +317,8 @@ pub fn rejected_at(headers: &Headers) -> Option<Timestamp> {
 ///
 /// Hides the headers that look like a broker's delivery counter (C-6), and the history of redrives.
 /// Also hides the rejection metadata if another tool has moved a dead letter back to the source
-/// that rejected it (C-7). To recognize that case, it compares `originalTopic` with `origin`, the
-/// name that this source writes into its own dead letters.
+/// that rejected it (C-7). That has happened if the message's `originalTopic` equals `origin`,
+/// which is the name that the host writes into this source's dead letters.
 #[must_use]
 pub fn for_handler(message: &Arc<Message>, origin: &str, reads_dead_letters: bool) -> Arc<Message> {
     let was_moved_back = !reads_dead_letters
@@ -413,8 +417,9 @@ pub fn to_dead_letter(
     }
 }
 
-/// Returns the id by which a destination can drop a second dead letter of the same message. Two
-/// different messages must never get the same id, because one would be lost.
+/// Returns the dead letter's deduplication id. If a message is rejected twice, a destination that
+/// deduplicates then keeps only one dead letter. Two different messages must never get the same id,
+/// because one would be lost.
 fn deduplication_id(message: &Message, reason: Reason, origin: RejectionOrigin<'_>) -> String {
     // Two handlers can reject the same message, so the id includes the subscription and the
     // handler. It omits `@version`, because hosts may run different versions.

@@ -36,11 +36,12 @@ pub struct DeliveryInfo {
     pub is_dead_letter: bool,
     /// The time since the first delivery, as the broker reports it.
     ///
-    /// If the broker doesn't report it and `retry.window` is set, the host measures that time.
-    /// Without a window, it uses [`estimate_age`]. If the broker doesn't count deliveries either,
-    /// this is the time since the message was published.
+    /// Some brokers don't report that time. If `retry.window` is set, the host then measures it,
+    /// and otherwise it uses [`estimate_age`]. Both need a delivery count. So if the broker doesn't
+    /// count deliveries either, this is the time since the message was published.
     pub age: Option<Duration>,
-    /// The maximum delay that the broker still supports for this delivery.
+    /// The longest delay with which this delivery can be released. On SQS, it shrinks while the
+    /// host has the message.
     pub max_delay: Duration,
 }
 
@@ -120,7 +121,8 @@ pub enum RejectionCause {
 }
 
 /// The start of the error text if a transaction is committed but its messages can't be published
-/// (T-6). Never recognize that case by this text, because a handler can write the same text.
+/// (T-6). Code must not search a description for this text to detect that case, because a handler
+/// can put the same text into its own rejection.
 pub const COMMITTED_ERROR_PREFIX: &str =
     "the transaction is committed, but not all messages were published: ";
 
@@ -148,7 +150,8 @@ impl fmt::Display for RejectionCause {
         match self {
             Self::Handler(text) => f.write_str(text),
             Self::Budget { deliveries, budget, is_dead_letter, fault } => {
-                // The broker also counts deliveries that didn't reach this handler (C-3, C-20).
+                // The count can be above the limit, because the broker also counts deliveries that
+                // didn't reach this handler (C-3, C-20). "Delivery 4 of 3" would look like a bug.
                 let is_beyond = matches!(budget, Budget::Deliveries(max) if deliveries > max);
                 let of = if is_beyond { "with a limit of" } else { "of" };
                 write!(f, "max_deliveries reached: delivery {deliveries} {of} {budget} ")?;
@@ -270,11 +273,12 @@ fn defer(
 }
 
 /// Estimates the time since a message's first delivery, for brokers that don't report it. Adds up
-/// the backoffs of the earlier deliveries. The time since publication is only an upper bound,
-/// because it includes the wait in a backlog.
+/// the backoffs of the earlier deliveries. The time since publication serves only as an upper
+/// bound, because it includes the time for which the message waited for its first delivery.
 ///
-/// The estimate can be too high, so it must not be used to end a retry window. It decides whether a
-/// message is too old for the uncounted retries that `hold.rs` describes.
+/// The estimate can be too high, so it must not be used to end a retry window. It only decides
+/// whether a message is still young enough for a retry that doesn't count towards `max_deliveries`
+/// (see `hold.rs`).
 #[must_use]
 pub fn estimate_age(
     count: Count,
@@ -413,7 +417,8 @@ mod tests {
         }
     }
 
-    /// If such a message is also undecodable, its reason is `Unacceptable` instead.
+    /// The message is rejected as a `DeliveryError`, or as `Unacceptable` if it is also
+    /// undecodable.
     #[test]
     fn c_17_a_handler_does_not_get_a_message_that_killed_the_host_three_times() {
         let killed = |calls| admit(None, calls);
@@ -425,7 +430,7 @@ mod tests {
         assert!(matches!(admit(Some("no JSON"), 3), Admission::Reject(Reason::Unacceptable, _)));
     }
 
-    /// Neither the budget nor the window nor `on_fault` applies.
+    /// After any other fault, each of this policy's three settings would reject the message.
     #[test]
     fn c_18_a_host_fault_never_rejects_a_message() {
         let strict =

@@ -42,7 +42,8 @@ pub struct EffectiveHandler {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EffectiveConcurrency {
     /// The lowest of the subscription's `concurrency` and the limits of its handler, its tenant and
-    /// the host. Those limits count calls, so with batches they are multiplied by `batch.size`.
+    /// the host. `concurrency` counts messages, but the other three count calls, so with batches
+    /// they are first multiplied by `batch.size`.
     pub max_messages: usize,
     /// The configuration key of the lowest limit. `None` if none is lower than `concurrency`.
     pub limited_by: Option<String>,

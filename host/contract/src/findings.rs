@@ -82,9 +82,9 @@ pub struct Finding {
     pub subscription: String,
     /// What happens, why, and what to do about it.
     pub text: String,
-    /// If messages would go in a loop, the index of this subscription's destination that leads into
-    /// the loop. The index counts the configured destinations in this order: `dead_letter`,
-    /// `invalid_message`, `publishes_to`.
+    /// If messages would go in a loop, this says which of the subscription's destinations leads
+    /// into the loop. It is an index into the list `dead_letter`, `invalid_message`,
+    /// `publishes_to`, without the destinations that aren't configured.
     pub loop_start: Option<usize>,
 }
 
@@ -106,8 +106,9 @@ pub struct SubscriptionInfo {
     /// The number of deliveries after which the broker's own dead-letter policy moves a message, if
     /// known.
     pub native_limit: Option<u32>,
-    /// The number of deliveries after which other clients of the same source stop, if known. The
-    /// broker itself doesn't enforce this limit. RocketMQ has one in its POP mode.
+    /// The number of deliveries after which other clients of the same source give up on a message,
+    /// if known. The broker itself doesn't enforce this limit. RocketMQ has such a limit in its POP
+    /// mode.
     pub advisory_limit: Option<u32>,
     /// Why the delivery count doesn't advance at this source, if it doesn't.
     pub uncounted_because: Option<String>,
@@ -180,8 +181,9 @@ fn suspicious_budget(info: &SubscriptionInfo) -> Option<String> {
 }
 
 /// Returns how many deliveries a message can need beyond `max_deliveries`. All handlers share the
-/// message's count. When one handler has used it up, each other handler may still be waiting for
-/// its retry, and needs one more delivery (C-20).
+/// message's delivery count. So one handler's quick retries can reach `max_deliveries` while the
+/// other handlers still wait for their slower ones. Each of those handlers then needs one more
+/// delivery (C-20).
 fn extra_deliveries(info: &SubscriptionInfo) -> u32 {
     let has_retries = matches!(info.budget, Budget::Deliveries(2..));
     if has_retries { info.handlers.saturating_sub(1) } else { 0 }

@@ -12,14 +12,16 @@ pub const MIN_HOLD: Duration = Duration::from_millis(100);
 /// The longest hold.
 pub const MAX_HOLD: Duration = Duration::from_mins(10);
 
-/// From this age on, a message's deferrals count towards `max_deliveries` even if they come with a
-/// hold. Otherwise, a few messages that always cause a hold would block their subscription forever.
+/// A deferral that comes with a hold normally doesn't count towards `max_deliveries`. It does count
+/// once this much time has passed since the message's first delivery. Without this limit, a few
+/// messages that always cause a hold would block their subscription forever.
 pub const MAX_FREE_RETRY_AGE: Duration = Duration::from_hours(1);
 
 /// Whether the host keeps a deferred message, and calls the handler with it again when the hold
 /// ends. Such a retry is free: the broker doesn't deliver the message again, so it doesn't count
-/// towards `max_deliveries`. It isn't allowed if the message is too old, or if the handler has
-/// deferred it for longer than the hold.
+/// towards `max_deliveries`. There is no free retry if the message is older than
+/// `MAX_FREE_RETRY_AGE` or `retry.window`, or if the handler has deferred it for longer than the
+/// hold.
 #[must_use]
 pub fn should_retry_after_hold(
     result: &Result<Outcome, Fault>,

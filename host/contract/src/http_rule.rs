@@ -69,7 +69,7 @@ impl HttpRule {
         Ok(Self { scheme, port, ..Self::new(HttpHost::parse(host)?) })
     }
 
-    /// Whether the server may have a private address. A rule for any host never allows that.
+    /// Whether the server may have a private address. A rule for the host `*` never allows that.
     #[must_use]
     pub fn allows_private(&self) -> bool {
         self.private && !self.host.is_any()
@@ -249,8 +249,8 @@ fn normalize(text: &str) -> Option<String> {
     }
 }
 
-/// Accepts names of letters, digits, hyphens and underscores. Rejects names whose last label is a
-/// number, because some programs read them as addresses.
+/// Accepts names of letters, digits, hyphens and underscores. Refuses names whose last label is a
+/// number, such as `127.1`, because some programs read them as IP addresses.
 fn parse_domain(text: &str) -> Option<String> {
     let is_allowed = |c: u8| c.is_ascii_alphanumeric() || c == b'-' || c == b'_';
     let is_label =

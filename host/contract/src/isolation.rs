@@ -65,7 +65,7 @@ pub enum ConfinementPart {
     ResourceLimits,
     /// The worker closes the files that it inherits.
     InheritedFiles,
-    /// The kernel kills the worker before the host if memory runs out.
+    /// If memory runs out, the kernel kills the worker rather than the host.
     OomScore,
     /// The worker drops root's capabilities.
     Capabilities,
@@ -138,9 +138,9 @@ impl fmt::Display for MissingPart {
 pub enum WorkerFailure {
     /// It kept computing after a call's deadline.
     Deadline,
-    /// It used more processor time than all its calls may.
+    /// It used more processor time than the limits of all its calls allow together.
     Cpu,
-    /// It used more memory than all its instances may.
+    /// It used more memory than the limits of all its instances allow together.
     Memory,
     /// The host ran short of memory, and killed it to make room.
     OutOfMemory,
@@ -227,7 +227,7 @@ impl fmt::Display for Shortage {
 /// The workers of one tenant on one host.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct WorkerStatus {
-    /// The process ids of those that run now. A tenant usually has one worker, or none if it is
+    /// The process ids of the running workers. A tenant usually has one worker, or none if it is
     /// idle.
     pub processes: Vec<u32>,
     /// Their private memory and the buffers of their connections, in bytes.
@@ -236,8 +236,8 @@ pub struct WorkerStatus {
     pub failures: Vec<(WorkerFailure, u64)>,
     /// The most recent failure, with its time.
     pub last_failure: Option<(WorkerFailure, Timestamp)>,
-    /// The resource that the host lacks, if the tenant's calls or deployments are waiting for it or
-    /// were just aborted because of it.
+    /// The resource that the host has run short of. `None` unless the shortage makes the tenant's
+    /// calls or deployments wait, or has just aborted one of them.
     pub waits_for: Option<Shortage>,
     /// If `waits_for` is memory or connections, a text with the figures and a remedy.
     pub shortage_cause: Option<String>,

@@ -9,9 +9,9 @@ use crate::batch::MAX_BATCH_SIZE;
 /// The header with the custom types of a message's attributes, such as `Number.int`.
 pub const TYPES_HEADER: &str = "pumphouse-types";
 
-/// The start of the receipt handles that functions get. The host makes these handles up. With a
-/// real one, a function could delete its message from SQS before the host has committed the call's
-/// work.
+/// The start of the receipt handles in a function's event. In SQS, a receipt handle lets its holder
+/// delete the message. The host makes up fake ones, because with a real one, a function could
+/// delete its message from SQS before the host has committed the call's work.
 const RECEIPT_HANDLE_PREFIX: &str = "pumphouse-receipt-";
 
 /// The receipt handle of a delivery. If the message isn't the first of its batch, the handle ends

@@ -9,8 +9,8 @@ use std::time::Duration;
 use crate::Mono;
 use crate::capabilities::Capabilities;
 
-/// The maximum lease if the host can renew it. It is short, because the messages of a host that
-/// dies stay hidden until their leases end.
+/// The longest lease that the host requests from a source that can extend leases. It is short,
+/// because the messages of a host that dies stay hidden until their leases end.
 const MAX_RENEWABLE_LENGTH: Duration = Duration::from_mins(1);
 
 /// The lease of one delivery.

@@ -1,12 +1,13 @@
 //! Limits the memory of the messages that all subscriptions have received or read ahead.
 //!
-//! A *holder* is anything that keeps messages in memory, such as a subscription's pump. Each holder
-//! may use half of the capacity that the other holders don't use. So the holders together stay
-//! within the capacity, however many there are.
+//! A *holder* is anything that keeps messages in memory, such as a subscription's receiving loop
+//! (its *pump*). Each holder may use half of what the other holders leave free. For example, if the
+//! capacity is 100 MB and the others use 60 MB, the holder's limit is 20 MB. So the holders
+//! together stay within the capacity, however many there are.
 //!
 //! A holder can exceed its limit, because it learns the size of a message only after receiving it.
-//! To keep that from blocking the others, each holder also has a small guaranteed part. All sizes
-//! are bytes.
+//! That could leave nothing for the others, so each holder is also guaranteed a small part of the
+//! capacity. All sizes are bytes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};

@@ -71,7 +71,8 @@ const METADATA_NAMES: [&str; 2] = ["metadata.google.internal", "metadata.goog"];
 /// addresses.
 const VPC_LATTICE: Network4 = v4(169, 254, 171, 0, 24);
 /// The metadata address of most clouds. An IPv6 address that ends with these 32 bits counts as a
-/// metadata address too, which covers Oracle Cloud, OpenStack and NAT64 translations.
+/// metadata address too. Oracle Cloud and OpenStack use such addresses, and a NAT64 gateway may
+/// translate one to this IPv4 address.
 const USUAL_METADATA: Ipv4Addr = Ipv4Addr::new(169, 254, 169, 254);
 
 /// Rarer IPv6 networks whose addresses end with an IPv4 address: IPv4-compatible, IPv4-translated,

@@ -25,8 +25,8 @@ pub enum Event<'a> {
     /// A receive didn't return in time and was abandoned.
     ReceiveTimedOut,
     /// The call of a batch with this many messages ended. If it failed, each of its messages now
-    /// gets a separate call. Each message of the batch also reports the usual events of a call,
-    /// with its share of the usage.
+    /// gets a separate call. In addition, each message of the batch causes the same events as a
+    /// separate call, such as `CallEnded`, with its share of the usage.
     BatchEnded { messages: usize, has_failed: bool },
     /// A handler's call started. If a shutdown aborts the call, no event reports its end.
     CallStarted,
@@ -43,12 +43,12 @@ pub enum Event<'a> {
         usage: CallUsage,
         message_id: &'a str,
     },
-    /// A handler's call ended without a decision, and the same delivery will be tried again. Either
-    /// a conflict or an outage ended its transaction, or the host aborted it, or its batch failed
-    /// (T-3, T-4, B-3).
+    /// A handler's call ended without a decision, and the host will call the handler again for the
+    /// same delivery. The cause is a conflict or an outage in the call's transaction, an abort by
+    /// the host, instances that don't start, or a failed batch (T-3, T-4, B-3).
     CallInterrupted { took: Duration, usage: CallUsage },
-    /// The host aborted a call, because its tenant lacked memory or connections. This event only
-    /// counts the cause. `CallInterrupted` or `CallEnded` follows.
+    /// The host aborted a call, because its tenant lacked memory or connections. This event doesn't
+    /// report the call's end. A `CallInterrupted` or a `CallEnded` follows for that.
     CallAborted,
     /// A message was rejected without calling the handler.
     RejectedWithoutCall { reason: Reason },

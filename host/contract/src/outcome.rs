@@ -93,8 +93,8 @@ pub struct Fault {
     pub kind: FaultKind,
     /// Explains the fault to the handler's author in one or two sentences.
     pub detail: String,
-    /// The guest's function names, innermost first, or the stack trace that came with its error.
-    /// May be empty.
+    /// The function names of the *guest* (the handler's code in the sandbox), innermost first, or
+    /// the stack trace that came with its error. May be empty.
     pub backtrace: Vec<String>,
     /// The last lines that the handler logged or printed.
     pub last_logs: Vec<String>,
@@ -107,9 +107,10 @@ pub struct Fault {
 /// The kind of grant that a failed call lacked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MissingGrant {
-    /// A setting or a secret. The fault's text says how to add it on a host.
+    /// The handler asked for a setting or a secret that it doesn't have. The fault's text says how
+    /// to give it one on a host.
     SettingOrSecret,
-    /// Any other grant, or one that may not have caused the fault.
+    /// The call was denied something else, which may or may not have caused the fault.
     Other,
 }
 
@@ -214,7 +215,7 @@ impl FaultKind {
         matches!(self, Self::Starved | Self::Host)
     }
 
-    /// The key of the exceeded limit below `limits`, if a limit caused the fault.
+    /// If the call exceeded a limit, its key in the configuration's table `limits`.
     #[must_use]
     pub fn limit(self) -> Option<&'static str> {
         match self {
@@ -274,8 +275,8 @@ pub struct CallReport<T = Outcome> {
     /// calls. It is within the limits of [`crate::hold`].
     pub hold: Option<Duration>,
     /// Whether the host ended the call early, because its tenant lacked memory or connections. The
-    /// fault is then `starved`, `usage.memory_peak` is what the call had reserved, and the same
-    /// call may succeed later.
+    /// same call may succeed later. In such a report, the fault is `Starved`, and
+    /// `usage.memory_peak` is the memory that the call had reserved.
     pub was_aborted: bool,
 }
 

@@ -32,8 +32,8 @@ impl Budget {
         }
     }
 
-    /// Whether a deferral at this count rejects the message, because this is the last delivery that
-    /// `max_deliveries` allows, or a later one (C-4, C-5).
+    /// Whether a deferral rejects a message that has had `count` earlier deliveries. That is the
+    /// case from the last delivery that `max_deliveries` allows (C-4, C-5).
     #[must_use]
     pub fn is_spent_by(self, count: Count) -> bool {
         match self {
@@ -122,8 +122,8 @@ impl Backoff {
     }
 
     /// Like `after`, but computes the delay from the message's age, for brokers that don't count
-    /// deliveries. If delays double, each one is `base` longer than all earlier ones together, and
-    /// their sum is roughly the age.
+    /// deliveries. The delay is the age plus `base`, which has the same effect as doubling: after
+    /// delays of 1, 2 and 4 s, the age is about 7 s, so the next delay is 8 s.
     #[must_use]
     pub fn after_age(&self, age: Duration, jitter: JitterSample) -> Duration {
         if self.base.is_zero() {
@@ -214,9 +214,9 @@ pub struct Destinations {
 }
 
 impl Destinations {
-    /// The destination for a reason, or `None` if the message is discarded (C-10, C-12). Without an
-    /// invalid-message destination, the dead-letter destination gets all messages; the reverse
-    /// isn't true.
+    /// The destination for a reason, or `None` if the message is discarded (C-10, C-12). Without
+    /// `invalid_message`, `dead_letter` gets all rejected messages. But without `dead_letter`,
+    /// `invalid_message` still gets only the `Unacceptable` ones.
     #[must_use]
     pub fn choose(self, reason: Reason) -> Option<Destination> {
         let dead_letter = self.dead_letter.then_some(Destination::DeadLetter);

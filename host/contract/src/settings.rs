@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// Limits for each call of a handler. Each one has its own kind of fault.
+/// The limits of a handler. A call that exceeds `memory`, `cpu` or `deadline` ends with a fault
+/// that names the limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Limits {
     /// `limits.memory`: the linear memory of the instance, in bytes.
@@ -39,8 +40,9 @@ pub struct TenantLimits {
     /// sandbox's pools of instances. At least 1; by default a quarter of the pool. Further calls
     /// wait.
     ///
-    /// If a pool is smaller than `host.max_instances`, the limit for that pool shrinks by the same
-    /// factor, but not below the default.
+    /// In a pool that is smaller than `host.max_instances`, the limit shrinks in proportion. For
+    /// example, it is halved in a pool of half that size. It never shrinks below a quarter of the
+    /// pool.
     pub instances: Option<usize>,
     /// `limits.log_rate`: average log output per second, in bytes.
     pub log_bytes_per_second: u64,

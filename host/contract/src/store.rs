@@ -151,9 +151,12 @@ pub trait KeyStore: Send + Sync {
     /// Stores a change, unless the lock has ended. It is safe to repeat after an error.
     fn commit<'a>(&'a self, lock: &'a KeyLock, change: Change) -> StoreResult<'a, CommitResult>;
 
-    /// Returns the id of the first message with this deduplication key whose handler has published
-    /// messages. If there is none yet, records `id` for `ttl` and returns it. Duplicates use that
-    /// id to publish with the same `idempotency-key` headers (P-3).
+    /// Returns the message id that is recorded for this deduplication key. If there is none yet,
+    /// records `id` for `ttl` and returns it.
+    ///
+    /// The host calls this before it publishes a handler's messages, and derives their
+    /// `idempotency-key` headers from the result. So a duplicate publishes with the same headers as
+    /// the first message with its key (P-3).
     ///
     /// Call it while you have the key's lock. It is safe to repeat after an error.
     fn first_id<'a>(&'a self, key: &'a Key, id: IdHash, ttl: Duration) -> StoreResult<'a, IdHash>;

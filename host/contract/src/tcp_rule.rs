@@ -36,7 +36,7 @@ pub enum TcpRuleError {
 impl TcpRule {
     /// The default of `max_connections`. It is low enough that three hosts stay below MySQL's
     /// default limit of 151. It is high enough for 16 concurrent calls with MongoDB's client, which
-    /// opens three connections in each.
+    /// opens three connections in each of the handler's instances.
     pub const DEFAULT_MAX_CONNECTIONS: usize = 48;
 
     /// Parses `HOST:PORT`. The rule allows only public addresses.
@@ -67,7 +67,7 @@ impl TcpRule {
         matching.max_by_key(|(_, rule)| (rule.allows_private(), rule.host.specificity()))
     }
 
-    /// Whether the server may have a private address. A rule for any host never allows that.
+    /// Whether the server may have a private address. A rule for the host `*` never allows that.
     #[must_use]
     pub fn allows_private(&self) -> bool {
         self.private && !self.host.is_any()

@@ -48,7 +48,9 @@ impl Timestamp {
         text.parse::<jiff::Timestamp>().ok()?.as_millisecond().try_into().ok().map(Self)
     }
 
-    /// Like [`parse`](Self::parse), but a valid date outside of our range becomes the nearest one.
+    /// Like [`parse`](Self::parse), but a valid date that is too early or too late becomes the
+    /// nearest one that we can represent. For example, a date before 1970 becomes the start of
+    /// 1970.
     #[must_use]
     pub fn parse_clamped(text: &str) -> Option<Self> {
         let at = text.parse::<jiff::Timestamp>().ok().or_else(|| {

@@ -26,8 +26,8 @@ pub struct Usage {
     pub dropped: u64,
     /// How often work that a handler left running in the background has failed or was cut off.
     pub background_failures: u64,
-    /// The total duration of `calls`. Each is measured from the time when the host hands it to the
-    /// tenant's worker process.
+    /// The total duration of the calls that have ended. Each is measured from the time when the
+    /// host hands it to the tenant's worker process.
     pub duration: Duration,
     /// The duration of the longest call.
     pub duration_peak: Duration,

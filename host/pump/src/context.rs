@@ -115,7 +115,7 @@ fn start_lease_table(subscription: &Subscription, linger: Arc<Linger>) -> Arc<Le
         reserve: settings.lease.needed_to_settle(),
         request_timeout: settings.lease.settle_timeout,
         settle_tries: settings.lease.settle_tries,
-        // After a refused extension, ask again only when the lease is nearly over.
+        // If the broker refuses to extend a lease, ask again only when the lease is nearly over.
         delay_after_refusal: Duration::MAX,
         max_concurrent_extensions: usize::MAX, // `concurrency` already limits them
     };

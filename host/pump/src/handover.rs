@@ -11,9 +11,9 @@ use crate::progress::Progress;
 use crate::record::activity::ActivityRecorder;
 use crate::status;
 
-/// The state that a retired pump passes to its replacement. It doesn't keep the old handlers or
-/// their connection pools alive, because the replacement may need those database roles and
-/// connections before it can start.
+/// The state that a retired pump passes to its replacement. It deliberately has no reference to the
+/// old handlers or their connection pools. The replacement may be unable to start until those pools
+/// have closed, because it needs their database roles and connections.
 pub struct Handover {
     pub(crate) carryover: Arc<Carryover>,
     pub(crate) progress: Arc<Progress>,

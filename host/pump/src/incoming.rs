@@ -89,7 +89,8 @@ impl<'a> Incoming<'a> {
             && self.delivery().is_none_or(|it| it.broker_count != BrokerCount::Unreported)
     }
 
-    /// Whether the source reports no earlier delivery, or doesn't count. False for a redrive.
+    /// True if this is the message's first delivery, and also if the broker doesn't count
+    /// deliveries. False for a redrive.
     pub(crate) fn may_be_first_delivery(&self) -> bool {
         !self.is_redriven() && self.broker_count() == Count(0)
     }
@@ -169,8 +170,9 @@ impl<'a> Incoming<'a> {
 
     /// Whether the store keeps the start of `retry.window`, because the broker doesn't.
     ///
-    /// The store is asked only on a redelivery. A source that never counts can't recognize a
-    /// redelivery, so its window starts when the message was published (S-3).
+    /// The host asks the store only on a redelivery, so that most messages need no request. If the
+    /// broker doesn't count deliveries, the host can't recognize a redelivery. The window then
+    /// starts when the message was published, and the store isn't used (S-3).
     fn has_window_in_store(&self) -> bool {
         self.subscription.settings.policy.window.is_some()
             && self.delivery().is_some_and(|delivery| delivery.first_received_at.is_none())

@@ -28,10 +28,11 @@ impl Unfinished {
 
     /// Whether a delivery must be released, so that it doesn't overtake the unfinished message.
     ///
-    /// The unfinished message itself may run. So may a later message that was already released once
-    /// and has come back. The broker keeps the order, so it would have delivered the unfinished
-    /// message first if that still existed. Without this exception, a lane that never becomes empty
-    /// would release the same messages forever.
+    /// A redelivery of the unfinished message itself may run. So may a later message that was
+    /// already released once and has come back. Its return proves that the unfinished message is
+    /// gone, because the broker would otherwise have delivered that one first. Without this
+    /// exception, the same messages could be released forever, because a busy lane would never
+    /// forget the unfinished message.
     pub(crate) fn blocks(&self, delivery: &Delivery) -> bool {
         let id = &delivery.message.id;
         let has_returned = self.released.get(id).is_some_and(|at| *at <= delivery.lease.received);

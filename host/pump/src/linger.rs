@@ -11,19 +11,21 @@ use tokio::time::Instant;
 
 const MAX_LINGER: Duration = Duration::from_millis(20);
 
-/// If the processors are free, a request lingers for a tenth of the time that a message takes.
+/// If calls don't have to wait for a processor, a request lingers for a tenth of the time that a
+/// message takes, but no longer than `SHORT_LINGER`.
 const DURATION_DIVISOR: u32 = 10;
 
-/// The upper bound for that tenth of a message's time. A request that delays no other message may
-/// always linger this long.
+/// The longest linger while calls don't have to wait for a processor. A request that delays no
+/// other message may always linger this long.
 pub(crate) const SHORT_LINGER: Duration = Duration::from_millis(5);
 
 /// The averages follow roughly this many recent messages.
 const AVERAGED_MESSAGES: u32 = 16;
 
-/// A message is *serial* if no other one finished while it ran. After this many in a row, requests
-/// stop lingering, because the other running messages are too slow to wait for. One isn't enough,
-/// because the first message of a receive to finish is often serial.
+/// A message is *serial* if no other one finished while it ran. After this many serial messages in
+/// a row, requests stop lingering, because the other running messages are too slow to wait for. One
+/// would be too few: if a receive's messages start together, the one that finishes first is often
+/// serial.
 const MAX_SERIAL_MESSAGES: u32 = 2;
 
 /// Statistics about the recent and the running messages of one subscription.
@@ -48,10 +50,11 @@ struct Recent {
 }
 
 impl Linger {
-    /// How long a request may linger, if lingering delays the start of the next message.
+    /// The longest linger for a request that the next message has to wait for, such as a receive.
     ///
-    /// As long as calls wait for a processor anyway, lingering costs nothing. It is useless if no
-    /// other message is likely to finish in that time, or if the source has no backlog.
+    /// If calls wait for a processor, the next message couldn't have started sooner anyway, so a
+    /// request may linger for that much longer. Lingering is useless if no other message is likely
+    /// to finish in that time, or if the source has no backlog.
     pub(crate) fn max_linger(&self) -> Duration {
         if !self.was_last_receive_full() {
             return Duration::ZERO;
@@ -88,8 +91,8 @@ impl Linger {
     }
 
     pub(crate) fn record_message(&self, duration: Duration, waited: Duration) {
-        // The wait comes from the process that runs the handler. That may be compromised, so cap
-        // the value.
+        // `waited` is reported by the process that runs the handler. That process may be
+        // compromised, so cap the value.
         let waited = waited.min(duration);
         let mut recent = self.recent.lock();
         let now = Instant::now();

@@ -33,9 +33,10 @@ use crate::status;
 const MAX_ABORT_TIME: Duration = Duration::from_secs(5);
 /// Time for closing the source, even if the shutdown has none left.
 const MIN_CLOSE_TIME: Duration = Duration::from_secs(1);
-/// How long a retired pump may still start calls, from the start of [`Pump::wait_until_finished`].
-/// The calls use the old settings and secrets. This is longer than a long poll, so the messages of
-/// the last poll still get their calls.
+/// A reload *retires* a pump, and starts a replacement. This is how long the retired pump may still
+/// start calls, from the start of [`Pump::wait_until_finished`]. The calls use the old settings and
+/// secrets. This is longer than a long poll, so the messages of the last poll still get their
+/// calls.
 const RETIREMENT_GRACE: Duration = Duration::from_secs(30);
 /// How often a new pump takes over the slots that retired ones have freed.
 const TAKEOVER_INTERVAL: Duration = Duration::from_millis(50);
@@ -45,7 +46,7 @@ const LIMIT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Receives until shutdown. Asks only for as many messages as the handler can start now, so that
 /// none has to be released unhandled (C-18).
 ///
-/// A permit holds one *slot* for each message that the receive asks for.
+/// Each receive needs a permit, which has one slot for each message that the receive asks for.
 ///
 /// A pump runs this loop a few times concurrently, to hide the broker's latency.
 async fn run(context: Arc<Context>, receiver: Arc<Receiver>) {
@@ -267,7 +268,7 @@ impl Pump {
     }
 
     /// Starts no more receives. Still handles the messages that it has, and those that an open
-    /// receive returns, because releasing them would cost each a delivery.
+    /// receive returns, because releasing them would use up one of each message's `max_deliveries`.
     pub fn retire(&self) {
         self.context.health.set_condition(Condition::Draining);
         self.context.signals.stop_receiving.cancel();
@@ -322,9 +323,10 @@ impl Pump {
         }
 
         self.context.leases.stop_settling();
-        // While it closes, a source may republish deferred messages and remove their originals. If
-        // that is cut short, the messages exist twice. So give it the time that was reserved for
-        // aborts, if that wasn't needed.
+        // Some sources keep deferred messages in the host. To give those back when it closes, such
+        // a source may publish them again and remove their originals. If that is cut short, the
+        // messages exist twice. So if no call had to be aborted, give the source the time that was
+        // reserved for aborts.
         let unused_time = if has_drained { abort_time } else { Duration::ZERO };
         let _ = timeout(unused_time.max(MIN_CLOSE_TIME), self.subscription().source.close()).await;
         health.set_condition(Condition::Stopped);

@@ -27,8 +27,8 @@ use crate::record::log;
 use crate::router::{Route, route};
 use crate::waiter::{Recall, Recalled, Waiter};
 
-/// The time limit for redriving one message to one handler. A handler whose deadline needs a longer
-/// lease gets that lease's length instead (D-6).
+/// The minimum time limit for redriving one message to one handler. If the handler's deadline and
+/// the lease's margin add up to more, that sum is the limit (D-6).
 const MIN_TIME_LIMIT: Duration = Duration::from_secs(30);
 /// How often to check whether an ordering key is free.
 const LANE_INTERVAL: Duration = Duration::from_millis(10);
@@ -36,7 +36,7 @@ const LANE_INTERVAL: Duration = Duration::from_millis(10);
 /// Which handlers get a redriven message (D-3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Recipients<'a> {
-    /// The handler with this full name, whatever its condition says.
+    /// The handler with this full name, even if the message doesn't match its `when` condition.
     Handler(&'a str),
     /// The handlers whose conditions match, except those that were done with the original message.
     Unfinished,
@@ -110,7 +110,8 @@ pub(crate) async fn redrive(
 }
 
 /// The key under which the store lists the handlers that are done with this message. For
-/// `Unfinished`, it uses the original's id, to find the list from the message's time at its source.
+/// `Unfinished`, it uses the original's id, because the list was written under that id before the
+/// message became a dead letter.
 fn key_of(context: &Context, message: &Message, to: Recipients<'_>) -> MessageKey {
     let id = match (to, message.headers.text(names::REDRIVEN_FROM)) {
         (Recipients::Unfinished, Some(original_id)) => original_id,
@@ -194,9 +195,9 @@ async fn redrive_to(
     let mut attempt = binding.new_attempt(&incoming, &mut waiter);
     let result = timeout(time_limit, handle(context, binding, &mut attempt)).await;
 
-    // If the transaction is committed, then the redrive was cut short after it, as when a
-    // destination doesn't confirm the handler's outgoing messages. The error must mention the
-    // commit, or the next redrive might repeat the transaction (T-7).
+    // The redrive may have been cut short after its commit, for example because a destination
+    // didn't confirm the handler's outgoing messages. The error must then mention the commit, or
+    // the next redrive might repeat the transaction (T-7).
     let has_committed = attempt.record.has_committed;
     match result {
         Err(_) | Ok(Err(RedriveError::Host(_) | RedriveError::Unknown(_))) if has_committed => {

@@ -36,8 +36,9 @@ impl Route<'_> {
 }
 
 pub(crate) fn route<'a>(context: &'a Context, incoming: &Incoming<'_>) -> Route<'a> {
-    // No condition can be tested on an undecodable message. If one handler gets all messages, its
-    // binding rejects this one, so that the dead letter has the handler's name.
+    // No condition can be tested on an undecodable message. So it is unmatched, unless the
+    // subscription has a single handler that gets all messages. In that case, the handler's binding
+    // rejects the message, so that the dead letter has the handler's name.
     if incoming.decode_error().is_some() && !context.subscription.has_single_handler() {
         return Route::Unmatched { has_unreadable_body: true };
     }
@@ -45,9 +46,9 @@ pub(crate) fn route<'a>(context: &'a Context, incoming: &Incoming<'_>) -> Route<
     let mut fields = MessageFields::new(incoming.message);
     let mut matching =
         context.bindings.iter().filter(|it| it.settings().condition.matches(&mut fields));
-    // A redelivered message with one binding may have had several before a reload. Only the store
-    // knows whether the remaining binding is already done, so such a message is routed as
-    // `Several`, which asks the store.
+    // Suppose that a message had two bindings, one has finished, and then a reload removes the
+    // other. The redelivery matches only one binding, but must not call it again. Only the store
+    // knows that, so such a message is routed as `Several`, which asks the store.
     let may_be_done =
         !incoming.is_first_delivery() && context.subscription.routing.may_have_lost_binding;
 

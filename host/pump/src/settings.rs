@@ -38,9 +38,11 @@ pub struct Settings {
     /// (C-7).
     pub reads_dead_letters: bool,
     /// The length of the lease, and the time limits for telling the broker the result. Its
-    /// `deadline` covers all calls of one delivery.
+    /// `deadline` is the time for all calls of one delivery together, if several handlers get the
+    /// message.
     pub lease: LeaseBudget,
-    /// The maximum wait of a receive. A shutdown may take this long.
+    /// The maximum time for which a receive waits for messages. A shutdown waits for open receives,
+    /// so it may take this long.
     pub receive_wait: Duration,
     /// A receive that takes this much longer than its wait has failed.
     pub receive_margin: Duration,
@@ -200,7 +202,8 @@ pub struct Subscription {
     pub routing: Routing,
     /// Where rejected messages go.
     pub sinks: Sinks,
-    /// Limits on concurrent calls that all bindings share with other subscriptions: the tenant's.
+    /// The tenant's limits on concurrent calls. They apply to all bindings, and to the tenant's
+    /// other subscriptions too.
     pub limits: Vec<Arc<SharedLimit>>,
     /// Limits on the rate of calls: first the subscription's, then the tenant's.
     pub rate_limiters: Vec<Arc<RateLimiter>>,

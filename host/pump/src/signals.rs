@@ -11,8 +11,8 @@ use tokio_util::sync::CancellationToken;
 /// immediately would use up one of its `max_deliveries`.
 const GRACE: Duration = Duration::from_secs(2);
 
-/// The pause, which can end again, and the three stages of stopping, which can't. The stages are in
-/// the order in which they happen.
+/// The pause, and the three stages of stopping in the order in which they happen. A pause can end,
+/// but a stop is final.
 #[derive(Clone)]
 pub(crate) struct Signals {
     pub(crate) pause: Pause,

@@ -13,7 +13,8 @@ use pumphouse_contract::ports::{Activity, BindingStatus, Condition, Subscription
 use crate::binding::Binding;
 use crate::context::Context;
 
-/// A pump is stalled if it makes no progress for this much longer than its handlers' deadlines.
+/// A pump counts as stalled if it makes no progress for as long as its handlers' deadlines, plus
+/// this time.
 const MAX_EXTRA_WAIT: Duration = Duration::from_mins(2);
 
 pub(crate) fn current(context: &Context) -> SubscriptionStatus {

@@ -35,7 +35,8 @@ pub(crate) struct Recalled;
 /// Which of the pump's [`Signals`] ends a wait. A lost lease ends all waits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Until {
-    /// The wait ends on a drain, or on a pause that has lasted two seconds. Redrives ignore pauses.
+    /// The wait ends on a drain, or on a pause that has lasted two seconds. A pause doesn't affect
+    /// a dead letter that is being redriven.
     PauseOrDrain,
     /// The wait ends on a drain, but not on a pause.
     Drain,
@@ -73,8 +74,9 @@ impl<'a> Recall<'a> {
     /// Runs a future, unless the message is recalled first.
     ///
     /// Near the end of the lease, the future isn't polled until an extension succeeds. So no call
-    /// or commit starts when another host is about to get the message. A running call continues in
-    /// its worker, and is aborted shortly before the lease ends.
+    /// or commit starts when another host is about to get the message. A call that has already
+    /// started keeps running meanwhile, because it runs in another process. If no extension
+    /// succeeds, it is aborted shortly before the lease ends.
     pub(crate) async fn run<F: Future>(
         &self,
         until: Until,

@@ -15,9 +15,10 @@ use crate::settings::Subscription;
 
 /// How long a message waits for the store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(1);
-/// The name of a pseudo-handler whose state serves as a timer. The store can already save that a
-/// handler is due after some delay, so the window's start is saved as "due after [`STATE_TTL`]".
-/// The delay that is left later shows how much time has passed, by the store's clock.
+/// The name of a made-up handler whose state serves as a timer. The store can already save that a
+/// handler's retry is due after some delay. So when the window starts, we save that this handler is
+/// due after [`STATE_TTL`], which is 31 days. If a later delivery finds one minute less than that
+/// left, a minute has passed by the store's clock.
 const TIMER: &str = "window";
 
 /// The retry window of one message.

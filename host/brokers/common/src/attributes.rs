@@ -27,7 +27,8 @@ pub const ENCODING: &str = "pumphouse-encoding";
 pub const EMPTY: &str = "empty";
 /// The attribute for the packed JSON of a dead letter.
 pub const PACKED: &str = "pumphouse";
-/// Other programs read these headers most often, so they are packed last.
+/// Other programs read these headers most often, and can't read them from our JSON. So they are
+/// packed only if packing all other headers isn't enough.
 pub const PACK_LAST: [&str; 4] = [CONTENT_TYPE, "type", "traceparent", "tracestate"];
 
 /// A name and a value.
@@ -67,8 +68,8 @@ impl TotalLimit {
 pub struct AttributeRules {
     /// The limit for all attributes together.
     pub total: TotalLimit,
-    /// The maximum size of one value. Longer JSON continues in `pumphouse-2`, `pumphouse-3` and so
-    /// on.
+    /// The maximum size of one value. If the packed JSON is longer, it continues in the attributes
+    /// `pumphouse-2`, `pumphouse-3` and so on.
     pub max_value_bytes: Option<usize>,
     /// The maximum size of one value of the rejection metadata. Longer values are shortened.
     pub max_metadata_bytes: usize,
@@ -84,9 +85,10 @@ pub struct AttributeRules {
 }
 
 impl AttributeRules {
-    /// Returns the attributes and the body to send. The result starts with `attributes`, which
-    /// aren't checked. If the caller had to replace a dead letter's ordering key, it passes the old
-    /// key as `original_key`, which is then packed into the JSON.
+    /// Returns the attributes and the body to send. The parameter `attributes` has any that the
+    /// caller needs itself. They come first in the result, and `check` isn't applied to them. If
+    /// the caller had to replace a dead letter's ordering key, it passes the old key as
+    /// `original_key`, which is then packed into the JSON.
     ///
     /// # Errors
     /// Says why the broker would refuse the headers. Copies with metadata never fail.
@@ -132,9 +134,10 @@ impl AttributeRules {
         Ok((attributes, body))
     }
 
-    /// Reverses [`encode`](Self::encode). Unpacks a dead letter, unless its body is damaged.
-    /// Attributes are sorted by name, and packed headers follow them. The caller sets the message's
-    /// id and time.
+    /// Reverses [`encode`](Self::encode). If the message is a dead letter, restores its packed
+    /// headers. That is skipped unless `is_body_intact`, because the JSON may be at the end of the
+    /// body. Attributes are sorted by name, and packed headers follow them. The caller sets the
+    /// message's id and time.
     #[must_use]
     pub fn decode(
         &self,
@@ -367,9 +370,9 @@ pub fn metadata_to_send(message: &Outgoing) -> Option<&RejectionMetadata> {
     if message.is_bare_copy() { None } else { message.rejection.as_ref() }
 }
 
-/// Whether this message is a dead letter that a redrive returns to its source. Such a message may
-/// keep properties that a handler may not set, because they came from its original sender. A
-/// handler can't forge the header that marks a redrive (P-6).
+/// Whether this message is a dead letter that a redrive returns to its source. Such a message has
+/// its original sender's properties, so it may keep even those that a handler isn't allowed to set.
+/// A handler can't forge the header that marks a redrive (P-6).
 #[must_use]
 pub fn is_redriven(message: &Outgoing) -> bool {
     message.rejection.is_none() && message.headers.get(names::REDRIVEN_FROM).is_some()

@@ -4,8 +4,8 @@
 //! messages until its batch is full, the earlier requests end, or a few milliseconds have passed.
 //!
 //! A separate task sends each batch, so a caller that stops waiting doesn't affect the others. The
-//! task ends when no caller waits for it, so the number of waiting callers limits the memory that
-//! batches use.
+//! task gives up once all its callers have stopped waiting. So batches that nobody waits for can't
+//! pile up in memory during an outage.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -239,7 +239,8 @@ impl<S: BatchSender> Shared<S> {
         lane.unfinished -= 1;
         match lane.unfinished {
             0 => drop(lanes.remove(key)),
-            // No earlier request is in progress, so the remaining batch stops waiting.
+            // Only one batch is left. If it is still collecting messages, make it start now,
+            // because it has no earlier request to wait for.
             1 => lane.open = None,
             _ => {}
         }

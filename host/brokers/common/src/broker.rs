@@ -12,11 +12,13 @@ use crate::{
     SinkConfig, SourceConfig,
 };
 
-/// A kind of broker. It reads its keys of the configuration, and connects.
+/// A kind of broker. It reads its keys of the configuration, and connects. Below, `KEY` stands for
+/// the broker's name in the configuration, such as `sqs`.
 ///
-/// The `read_` methods do no I/O. They are also called for tables that the file doesn't have, so
-/// that the host learns which keys exist and can list them in errors. An implementation must
-/// therefore read every key before it returns.
+/// The `read_` methods do no I/O. The host learns which keys are valid by watching which ones these
+/// methods read, and lists them in its errors. For that, it also calls the methods for tables that
+/// the file doesn't have. An implementation must therefore read every key, and not return at the
+/// first missing one.
 pub trait Broker: Send + Sync {
     /// Describes the broker.
     fn info(&self) -> BrokerInfo;
@@ -34,8 +36,8 @@ pub trait Broker: Send + Sync {
     ) -> Option<SourceConfig>;
 
     /// Reads `dead_letter.KEY` or `invalid_message.KEY` of a subscription. The last argument is
-    /// that subscription's source, which may be on another broker. By default, a destination has
-    /// the keys of a source.
+    /// that subscription's source, which may be on another broker. By default, a destination is
+    /// configured with the same keys as a source.
     fn read_sink(
         &self,
         keys: &Table<'_>,
@@ -46,7 +48,8 @@ pub trait Broker: Send + Sync {
         Some(SinkConfig { endpoint: reader.endpoint.clone(), reader, has_custom_reader: false })
     }
 
-    /// Reads `grants.publish.NAME.KEY` of a handler. By default, it has the keys of `dead_letter`.
+    /// Reads `grants.publish.NAME.KEY` of a handler. By default, it is configured with the same
+    /// keys as `dead_letter`.
     fn read_publish_grant(
         &self,
         keys: &Table<'_>,

@@ -35,8 +35,9 @@ pub struct BrokerInfo {
     /// Its names for the keys of the table `native`. `None` if the broker has no dead-letter
     /// policy.
     pub native_keys: Option<NativeKeys>,
-    /// A noun for error messages, such as `queue`. Two subscriptions that share one of these split
-    /// its messages, instead of each getting all of them.
+    /// The broker's word for the thing whose readers split its messages among them, such as `queue`
+    /// or Kafka's `group`. If two subscriptions read the same one, the host advises to give each
+    /// its own.
     pub reader_noun: &'static str,
     /// Advice for error messages: how to get a source that keeps the order of messages.
     pub ordering_advice: &'static str,
@@ -53,8 +54,8 @@ pub struct BrokerInfo {
     pub reports_depth: bool,
     /// Whether a removed message stays readable for other programs, because the broker is a log.
     pub keeps_removed_messages: bool,
-    /// How long receives may return nothing although messages are available. Zero if one empty
-    /// receive proves that there are none.
+    /// For how long the broker may keep answering receives with no messages, although some are
+    /// available. Zero if one empty receive proves that there are none.
     pub max_silence: Duration,
     /// Directives as in `RUST_LOG`, to silence its client library. Usually empty.
     pub log_filter: &'static str,
@@ -109,8 +110,9 @@ pub struct Section {
 }
 
 impl Section {
-    /// For a broker whose address is in a secret URL. Reading the configuration doesn't read
-    /// secrets, so two connections reach the same broker if they name the same variable or file.
+    /// For a broker whose address is in a secret URL. The host doesn't look at secrets while it
+    /// reads the configuration, so it can't compare the addresses. It assumes that two connections
+    /// reach the same broker if their URLs come from the same variable or file.
     #[must_use]
     pub fn with_secret_url(url: &Secret, settings: Settings) -> Self {
         let server = match url {
@@ -160,7 +162,8 @@ impl ConnectionConfig {
             && (ours == theirs || ours.iter().any(|server| theirs.contains(server)))
     }
 
-    /// Whether a rule in `grants.tcp` allows one of its servers, as far as the names show.
+    /// Whether this rule from `grants.tcp` would let a handler connect to one of the broker's
+    /// servers. It only compares names, and doesn't resolve them.
     #[must_use]
     pub fn has_server_allowed_by(&self, rule: &TcpRule) -> bool {
         self.section.servers.iter().any(|server| {
@@ -367,7 +370,8 @@ pub struct SinkConfig {
     pub endpoint: Endpoint,
     /// How they are read again.
     pub reader: SourceConfig,
-    /// Whether `reader` differs from the default. If several subscriptions name the same
-    /// destination, the host reads it with the custom reader rather than the default one.
+    /// Whether the configuration changes how the destination is read, for example by naming a
+    /// Pub/Sub subscription. If several subscriptions have the same destination and one of them has
+    /// a custom reader, the host uses that reader.
     pub has_custom_reader: bool,
 }

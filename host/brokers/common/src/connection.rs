@@ -25,8 +25,9 @@ pub struct ConnectContext {
 
 /// Opens the sources and destinations of one connection. All its subscriptions share it.
 ///
-/// A reload keeps a connection whose section is unchanged. It drops a changed connection, although
-/// the sources and sinks that came from it may still be in use.
+/// A reload keeps a connection whose section is unchanged. If the section has changed, the host
+/// drops the connection. The sources and sinks that came from it may still be in use then, and must
+/// keep working.
 pub trait Connection: Send + Sync {
     /// Creates or checks a source as its `provision` says, and opens it.
     ///
@@ -58,9 +59,9 @@ pub trait Connection: Send + Sync {
         self.open_source(reader)
     }
 
-    /// Checks a source as `provision = "validate"` does, whatever its `provision` is. Receives
-    /// nothing, changes nothing and logs nothing. `check --connect` calls it, and a running host
-    /// repeats it.
+    /// Checks that a source exists and matches the configuration, even if its `provision` is
+    /// `create` or `assume`. Receives nothing, changes nothing and logs nothing. `check --connect`
+    /// calls it, and a running host repeats it.
     ///
     /// # Errors
     /// Exactly those that would make [`open_source`](Self::open_source) fail. Everything else is a
@@ -84,7 +85,8 @@ pub trait Connection: Send + Sync {
     }
 
     /// Says where a host would start to read a source, which may not exist yet. Changes nothing.
-    /// The default is right for a queue that reports no consumers.
+    /// The default suits a plain queue: the host starts at the oldest message, and the number of
+    /// consumers is unknown.
     ///
     /// # Errors
     /// The broker doesn't tell.
@@ -95,8 +97,9 @@ pub trait Connection: Send + Sync {
         Box::pin(ready(Ok(Position::default())))
     }
 
-    /// Names another subscription or consumer group that would also get a message that is
-    /// published for this source (D-1). A broker with topics must implement it.
+    /// If this source reads a topic, names another subscription or consumer group of that topic.
+    /// The host asks before it redrives a dead letter through the topic, because that other reader
+    /// would get the message too (D-1). A broker with topics must implement this method.
     ///
     /// # Errors
     /// The broker doesn't tell.
@@ -108,7 +111,8 @@ pub trait Connection: Send + Sync {
     }
 
     /// Whether the broker's own dead-letter policy moves a source's messages to this destination.
-    /// Such messages keep their senders' headers, so the host can't trust their rejection metadata.
+    /// The broker moves them with all their headers. So a sender could have forged the headers that
+    /// say why and where a message was rejected, and the host can't trust them.
     fn moves_messages<'a>(
         &'a self,
         _source: &'a SourceConfig,
@@ -163,12 +167,13 @@ pub struct SourceInfo {
     pub advisory_limit: Option<u32>,
     /// How long the broker keeps a message.
     pub retention: Option<Duration>,
-    /// How long a message waits after it has failed in another client of the source.
+    /// The queue's own visibility timeout, on SQS. It is how long a message stays hidden after it
+    /// has failed in another client of the queue.
     pub visibility_timeout: Option<Duration>,
     /// The queue to which the broker's own policy moves messages, if the host should measure its
     /// depth (S-7).
     pub native_queue: Option<Endpoint>,
-    /// The size of the largest message.
+    /// The size of the largest message that the source accepts.
     pub max_message_bytes: Option<usize>,
     /// Whether the broker counts deliveries, if that depends on its settings.
     pub counts_deliveries: Option<bool>,
@@ -210,7 +215,7 @@ pub enum StartingPoint {
 /// The settings that the broker reported for a destination.
 #[derive(Debug, Clone, Default)]
 pub struct SinkInfo {
-    /// The size of the largest message, if it's known.
+    /// The size of the largest message that the destination accepts, if it's known.
     pub max_message_bytes: Option<usize>,
     /// Problems that an operator should know about, although the destination can be used.
     pub warnings: Vec<Warning>,
@@ -219,8 +224,9 @@ pub struct SinkInfo {
 /// Something that can drop, hide, reorder or refuse messages, but doesn't stop a subscription. The
 /// log, `status` and `check --connect` show it.
 ///
-/// The text is one line that names the resource, the consequence and the remedy. The host logs each
-/// new text, so it should change only when a setting does.
+/// The text is one line that names the resource, the consequence and the remedy. The host repeats
+/// its checks, and logs each text that it hasn't seen before. So the text should change only when a
+/// setting does.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Warning {
     /// A setting at the broker can cause such a problem.

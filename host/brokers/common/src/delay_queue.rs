@@ -2,8 +2,8 @@
 //!
 //! To *release* a message is to return it to its source for another delivery. A source that uses
 //! this queue reports the release as done immediately, so the message no longer counts towards the
-//! subscription's concurrency. The broker hears nothing until the delay ends, so a crash of the
-//! host only ends the delay early.
+//! subscription's concurrency. The source tells the broker only when the delay ends. So if the host
+//! crashes, the broker still has the message, and at worst delivers it early.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

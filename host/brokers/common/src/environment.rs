@@ -21,7 +21,8 @@ pub fn variable(name: &str) -> Option<String> {
     if value.is_empty() { None } else { Some(value.to_owned()) }
 }
 
-/// An environment variable contains a control character. `echo` and YAML often add a line break.
+/// An environment variable contains a control character. That is usually a trailing line break,
+/// added by `echo` or by YAML.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("environment variable {0} contains a line break or another control character: remove it")]
 pub struct InvalidVariable(pub &'static str);

@@ -19,7 +19,7 @@ pub enum ErrorKind {
     Denied,
     /// The receipt, which identifies a delivery, is no longer valid.
     Gone,
-    /// The broker rejects this request.
+    /// The broker refuses this request, and would refuse it again.
     Refused,
 }
 
@@ -128,8 +128,8 @@ pub fn with_timeout<T, S>(
     timeout: Duration,
     call: impl Future<Output = Result<T, CallError<S>>>,
 ) -> impl Future<Output = Result<T, CallError<S>>> {
-    // An `async fn` would store the call twice, and the futures of some clients are large enough to
-    // overflow the stack.
+    // The future of an `async fn` would contain `call` twice: as its argument, and inside the
+    // timeout. The futures of some clients are so large that this would overflow the stack.
     tokio::time::timeout(timeout, call)
         .map(move |result| result.unwrap_or_else(|_| Err(CallError::timed_out(timeout))))
 }

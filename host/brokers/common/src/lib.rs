@@ -60,8 +60,8 @@
 //!
 //! The rest helps to implement a `Source` and a `Sink`:
 //!
-//! - [`CallError`] is a failed call to a broker. The caller classifies it, and this crate converts
-//!   it for the pump.
+//! - [`CallError`] is a failed call to a broker. The broker's code classifies it, and this crate
+//!   converts it to the errors of `Source` and `Sink`.
 //! - [`with_timeout`] and [`Timeouts`] limit how long calls take.
 //! - [`Provision`] and [`ProvisionError`] are for creating and checking queues at startup.
 //! - [`attributes`] converts headers to a broker's attributes and back. [`packed`] is the format
@@ -140,7 +140,8 @@ pub struct Timeouts {
     pub settle: Duration,
     /// Publishing.
     pub publish: Duration,
-    /// Provisioning, routing, and counting messages.
+    /// All other requests, such as creating or checking a queue, finding a topic's servers, and
+    /// counting messages.
     pub admin: Duration,
 }
 
@@ -169,8 +170,9 @@ pub fn saturating_i32(number: impl TryInto<i32>) -> i32 {
     number.try_into().unwrap_or(i32::MAX)
 }
 
-/// Implements [`Source::extend`] for brokers that extend a lease and delay a release by the same
-/// request, and whose receipts stay valid during the delay: SQS and Pub/Sub.
+/// Implements [`Source::extend`] as a release whose delay is the new lease. That works on SQS and
+/// Pub/Sub: there, both operations only set how long the message stays hidden, and its receipt
+/// stays valid during that time.
 ///
 /// # Errors
 /// Those of [`Source::settle`].

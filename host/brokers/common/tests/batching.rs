@@ -1,4 +1,5 @@
-//! When concurrent publishes share a request. Time is paused, and each request takes a second.
+//! Tests which concurrent publishes share a request to the broker. Time is paused, and each request
+//! takes a second.
 
 use std::time::Duration;
 
@@ -12,7 +13,8 @@ const LATENCY: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(10);
 const MILLISECOND: Duration = Duration::from_millis(1);
 
-/// Records its requests. A message's id is its text, and its batch key ends at a colon.
+/// Records its requests. A message's id is its text. The part before a colon is its batch key, and
+/// only messages with the same batch key may share a request.
 #[derive(Default)]
 struct Recorder(Mutex<Vec<String>>);
 

@@ -106,7 +106,8 @@ pub struct SubscriptionStatus {
     pub activity: Activity,
     /// Its bindings, in the order in which they are called.
     pub bindings: Vec<BindingStatus>,
-    /// How many messages it has removed because no handler could get them.
+    /// How many messages it has removed without giving them to a handler, usually because they
+    /// matched no handler's `when`.
     pub unmatched: u64,
 }
 
@@ -151,10 +152,12 @@ pub trait Subscriptions: Send + Sync {
     /// Asks the brokers how many messages each subscription's source has, including those in
     /// progress. Omits subscriptions whose brokers don't report it, or not within a few seconds.
     ///
-    /// With a tenant, it asks only about that tenant's sources, because brokers may charge for it.
+    /// If `tenant` is given, asks only about that tenant's sources, because brokers may charge for
+    /// each request.
     fn depths<'a>(&'a self, tenant: Option<&'a str>) -> BoxFuture<'a, BTreeMap<String, u64>>;
 
-    /// Risky and unverified settings of each subscription's queues, with the remedies.
+    /// Warnings about each subscription's queues: settings at the broker that are risky, or that
+    /// the host couldn't read. Each text includes a remedy.
     fn warnings(&self) -> BTreeMap<String, Vec<String>> {
         BTreeMap::new()
     }

@@ -1,7 +1,7 @@
 //! A handler's database: one transaction for each call, unless the handler runs its own.
 //!
-//! Values are in PostgreSQL's text format, which loses nothing. The SDKs convert them, so the host
-//! needs to know no types.
+//! Values are in PostgreSQL's text format, which can represent every value exactly. The SDK inside
+//! the handler converts them, so the host needn't know any SQL types.
 //!
 //! With `deduplicate`, a transaction also inserts a *mark*: a row which records that its message
 //! was handled, and which stores the messages that the call publishes. The host's *store* is
@@ -37,9 +37,10 @@ pub enum TransactionMode {
 /// The state of the transaction, as the SQL driver inside a handler sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TransactionStatus {
-    /// The host begins and ends it. All other values mean that transactions are manual.
+    /// The host begins and ends the transaction. The other three values occur only if the handler
+    /// does that itself (`TransactionMode::Manual`).
     PerCall,
-    /// None is open, or the connection is gone.
+    /// No transaction is open, or the connection is gone.
     Idle,
     /// The handler has begun one.
     Open,
@@ -54,7 +55,7 @@ pub struct DatabaseGrant {
     pub handler: String,
     /// Called for each new connection, so the password can change while the host runs.
     pub read_url: ReadUrl,
-    /// The maximum number of connections of this host.
+    /// The maximum number of connections that this host opens to the database.
     pub max_connections: usize,
     /// Whether the database may be on the same server as the host's store. That is risky, because a
     /// handler's statements can bring the server down.
@@ -72,8 +73,8 @@ pub trait Databases: Send + Sync {
     fn open(&self, grant: DatabaseGrant) -> Arc<dyn Database>;
 
     /// Waits a few seconds at most, until the transactions of all pools have ended on their
-    /// servers. Call it after the last call, or a statement that ignores cancellation may keep
-    /// running.
+    /// servers. The host must call this method after the last call of a handler has ended.
+    /// Otherwise, a statement that ignores its cancellation may keep running on its server.
     fn close(&self) -> BoxFuture<'_, ()>;
 
     /// The servers of the host's store, if it has any. The host refuses handlers' TCP connections
@@ -89,8 +90,9 @@ pub trait StoreServers: fmt::Debug + Send + Sync {
     fn list(&self) -> BoxFuture<'_, Result<Vec<(String, u16)>, TextError>>;
 }
 
-/// Why no transaction can begin: the server is away, it refuses the connection, or the host refuses
-/// the role. The text says what to do, and never contains the password.
+/// Why no transaction can begin: the server is unreachable, it refuses the connection, or the host
+/// won't let a handler use this database role. The text says what to do, and never contains the
+/// password.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DatabaseUnavailable {
     /// The host refuses the role, because it is a superuser.
@@ -114,9 +116,9 @@ pub struct Mark {
     pub key: String,
     /// The hash of the message's id. A redriven dead letter uses the id of its original.
     pub id: IdHash,
-    /// How long other messages with the same key are skipped as duplicates. The message that wrote
-    /// the mark is skipped for as long as the row exists. The row stays for at least `ttl` after a
-    /// delivery has last found it.
+    /// How long the mark makes the host skip other messages with the same key. A redelivery of the
+    /// message that wrote the mark is skipped even after that time, for as long as the row exists.
+    /// Each delivery that finds the row keeps it for at least another `ttl`.
     pub ttl: Duration,
 }
 
@@ -151,16 +153,17 @@ pub trait Database: Send + Sync {
     /// Waits for a free connection, and begins a transaction. Inserts the mark, if there is one;
     /// that waits for other transactions with the same mark. Both waits can be long. Cancel-safe.
     ///
-    /// With manual transactions, only lends the connection, and refuses a mark.
+    /// With manual transactions, it begins none, and only gives the call a connection. It then
+    /// fails if it gets a mark.
     ///
     /// # Errors
     /// The database is unavailable. Nothing was changed.
     fn begin(&self, mark: Option<Mark>) -> BoxFuture<'_, Result<Begun, DatabaseUnavailable>>;
 
     /// Like [`Self::begin`], for several messages, whose marks have different keys. Skips a mark if
-    /// the table already has one with that key, even an expired one. The message of a skipped mark
-    /// must leave the batch and call `begin`, which decides whether the existing mark applies to
-    /// it.
+    /// the table already has one with that key, even an expired one. The caller must then take that
+    /// mark's message out of the batch, and call `begin` for it. `begin` decides whether the
+    /// existing mark applies to the message.
     ///
     /// # Errors
     /// The database is unavailable. Nothing was changed.
@@ -186,8 +189,8 @@ pub trait Database: Send + Sync {
         None
     }
 
-    /// Returns the wait, if one of this database's transactions has waited long for a lock in the
-    /// last few seconds.
+    /// If one of this database's transactions has been blocked by a lock in the last few seconds,
+    /// returns who holds that lock. Short waits are ignored.
     fn lock_wait(&self) -> Option<LockWait> {
         None
     }
@@ -218,18 +221,19 @@ pub trait Queryable: Send + Sync {
     }
 }
 
-/// The transaction of one call. The sandbox runs statements in it, and the pump ends it. Dropping
-/// it is the same as [`roll_back`](Self::roll_back).
+/// The transaction of one call. The sandbox runs the handler's statements in it, and the host
+/// commits it or rolls it back after the call. Dropping it is the same as
+/// [`roll_back`](Self::roll_back).
 ///
-/// With manual transactions, it is the call's connection. A commit then checks that the handler has
-/// left no changes uncommitted, and a rollback undoes only those.
+/// With manual transactions, it stands for the call's connection. `commit` then only checks that
+/// the handler has left no changes uncommitted, and `roll_back` undoes only uncommitted changes.
 pub trait Transaction: Queryable {
     /// The conflict or outage that has hit this transaction, if any. The call may then have failed
     /// through no fault of the handler.
     fn interruption(&self) -> Option<Interruption>;
 
-    /// Returns the wait, if this transaction's running or abandoned statement has waited long for a
-    /// lock.
+    /// If this transaction's statement has waited long for a lock, returns who holds that lock. The
+    /// statement may still be running, or its call may have given up on it.
     fn lock_wait(&self) -> Option<LockWait> {
         None
     }
@@ -321,8 +325,8 @@ impl Statement {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parameter {
     /// The OID of its type. With 0, the server infers the type. With 705 (`unknown`), the server
-    /// infers it too, but the value is read as bytes in hexadecimal. So `\x7b7d` means `{}`, even
-    /// for a `text` or `jsonb` column.
+    /// infers it too, but the host first decodes the value from hexadecimal to bytes. So `\x7b7d`
+    /// arrives as `{}`, even in a `text` or `jsonb` column.
     pub type_oid: u32,
     /// `None` for `NULL`.
     pub value: Option<String>,

@@ -68,9 +68,9 @@ pub struct GoogleToken {
     pub value: String,
     /// When it stops working.
     pub expires: SystemTime,
-    /// The id of the host's own Google Cloud project, as a fallback for the handler. It is set only
-    /// in a token for [`CLOUD_SCOPE`], and only if [`project_of_account`] finds no project in the
-    /// account's address.
+    /// The id of the host's own Google Cloud project, for a handler whose account doesn't name a
+    /// project. It is set only in a token for [`CLOUD_SCOPE`], and only if [`project_of_account`]
+    /// finds no project in the account's address.
     pub host_project: Option<String>,
 }
 

@@ -37,7 +37,8 @@ pub struct Invocation {
     pub event_source: Option<Arc<EventSource>>,
     /// `None` on other brokers than SQS, and for a redriven message.
     pub lambda_metadata: Option<Arc<LambdaMetadata>>,
-    /// Whether the call may wait a moment for an instance to become idle, instead of starting one.
+    /// Whether the call may wait a moment for a busy instance to become idle, instead of starting a
+    /// new instance.
     pub may_start_late: bool,
     /// Where the handler's messages, statements and spans go.
     pub effects: Effects,
@@ -45,8 +46,8 @@ pub struct Invocation {
 
 /// The messages of one call, in their order. There is at least one.
 ///
-/// They come from one subscription, and share their transaction and their span. Each has a
-/// separate outbox.
+/// They come from one subscription, and share their transaction and their span. Each has a separate
+/// *outbox*, which collects what the handler publishes for that message.
 #[derive(Debug, Clone)]
 pub struct Batch {
     first: Invocation,
@@ -156,10 +157,10 @@ pub trait CallMemory: Send + Sync {
 
 /// A message handler.
 pub trait Handler: Send + Sync {
-    /// The current version, with the current secrets. Ask for it when the limits allow a call, so
-    /// that a message that has waited gets neither an old handler nor an old secret. Keep it until
-    /// the broker has removed or taken back the message, so that logs and dead letters name the
-    /// version that ran.
+    /// The current version, with the current secrets. Ask for it only after a message has waited
+    /// for the concurrency and rate limits, because the version or a secret may be replaced during
+    /// that wait. Keep it until the broker has removed or taken back the message, so that logs and
+    /// dead letters name the version that ran.
     fn version(&self) -> Arc<dyn Version>;
 
     /// The new version that gets a share of the messages, if there is one. Ask for it at the same
@@ -175,9 +176,9 @@ pub trait Handler: Send + Sync {
     /// tenant needs no limit now. A pump calls this before each receive, so that it receives less
     /// if the tenant's calls wait too long (C-18).
     ///
-    /// Takes no longer than a call's deadline, unless the handler's credentials can't be renewed or
-    /// its instances don't start.
-    /// Reserves nothing. Cancel-safe.
+    /// The wait usually takes no longer than a call's deadline. But it also lasts for as long as
+    /// the handler's credentials can't be renewed, or its instances don't start. Reserves nothing.
+    /// Cancel-safe.
     fn wait_for_room(&self) -> BoxFuture<'_, Option<NonZeroUsize>> {
         Box::pin(std::future::ready(None))
     }
@@ -205,8 +206,9 @@ pub trait Version: Send + Sync {
     }
 
     /// Whether new instances of this version fail before they get a message, for example because a
-    /// server refuses their login. A pump asks after a call has failed. If so, the message isn't to
-    /// blame, and [`Handler::wait_for_room`] waits until an instance starts again.
+    /// server refuses their login. A pump asks this after a call has failed. If the answer is true,
+    /// the message isn't to blame, and [`Handler::wait_for_room`] waits until an instance starts
+    /// again.
     ///
     /// It may start an instance to find out, which takes up to the handler's deadline. Cancel-safe.
     fn fails_to_start(&self) -> BoxFuture<'_, bool> {
@@ -229,8 +231,9 @@ pub trait Version: Send + Sync {
     /// The host can't call this version now, for example because its component can't be loaded.
     fn ready(&self) -> BoxFuture<'_, Result<Box<dyn Call>, Fault>>;
 
-    /// Like [`Self::ready`], for the repeat of an aborted call. Also waits until an instance of
-    /// this many bytes fits, so that the call isn't aborted at the same size again.
+    /// Like [`Self::ready`], for the repeat of a call that the host has aborted. The argument is
+    /// the memory that the aborted call had, in bytes. Also waits until that much is free, so that
+    /// the repeat isn't aborted at the same point.
     ///
     /// # Errors
     /// As for [`Self::ready`].

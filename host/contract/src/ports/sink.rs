@@ -48,8 +48,8 @@ pub trait Sink: Send + Sync {
     }
 
     /// Publishes a message, waits for the broker's confirmation and returns the broker's message
-    /// id. Never retries, and creates a missing destination only if the host would also create it
-    /// at its start. If the future is dropped, the message may have been published.
+    /// id. Never retries. It may create a missing destination only with `provision = "create"`. If
+    /// the future is dropped, the message may have been published.
     ///
     /// # Errors
     /// The message wasn't published, or the host can't know whether it was.
@@ -74,8 +74,9 @@ pub trait Sink: Send + Sync {
         }
     }
 
-    /// Returns how many messages are in the destination. Unknown by default (S-7): Pub/Sub's API
-    /// doesn't report it, and RocketMQ only counts the messages that wait for a consumer group.
+    /// Returns how many messages are in the destination (S-7). The default says that the number is
+    /// unknown. For example, Pub/Sub's API doesn't report it, and RocketMQ counts messages only for
+    /// a consumer group, not for a topic.
     ///
     /// # Errors
     /// The broker didn't answer.

@@ -150,28 +150,28 @@ pub trait Source: Send + Sync {
 
     /// Tells the source to report a later [`Action::Remove`] of this delivery to the broker as a
     /// rejection, not as an ack. The host calls it for a rejected message that has no destination.
-    /// Implement it with [`Source::routes_rejections`].
+    /// A source that implements it must also return true from [`Source::routes_rejections`].
     fn mark_rejected(&self, _receipt: &Receipt) {}
 
-    /// Whether a delivery can be released without raising its count. If so, the host releases
-    /// messages during a long outage of their handler's database, because another host may still
-    /// reach that database.
+    /// Whether a delivery can be released without raising its count. Such a release doesn't bring
+    /// the message closer to `max_deliveries`. So the host then releases its messages during a long
+    /// outage of their handler's database, in case another host can still reach that database.
     fn can_undo_count(&self) -> bool {
         false
     }
 
     /// Keeps this delivery from raising the message's count. The host releases the delivery
-    /// afterwards, and may call this method more than once for it. Implement it with
-    /// [`Source::can_undo_count`].
+    /// afterwards, and may call this method more than once for it. A source that implements it must
+    /// also return true from [`Source::can_undo_count`].
     fn undo_count(&self, _receipt: &Receipt) {}
 
     /// Extends the lease of a delivery, so that it ends `lease` from now. Doesn't raise the
     /// delivery count. Only called if [`Capabilities::extends_lease`] is true.
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>>;
 
-    /// Waits until the source has lost this delivery before the end of its lease, for example with
-    /// the connection that it came from. The host then stops working on the message. By default,
-    /// that never happens.
+    /// Waits until this delivery becomes invalid before the end of its lease, for example because
+    /// the connection that it came from has closed. The host then stops working on the message. By
+    /// default, that never happens.
     ///
     /// The future must be ready immediately if the delivery is already lost. It must be cheap and
     /// cancel-safe, because the host asks several times for each message.
@@ -186,8 +186,8 @@ pub trait Source: Send + Sync {
         None
     }
 
-    /// Makes the receives in progress return early, to speed up a shutdown. A source does nothing
-    /// here if ending a receive could lose messages.
+    /// Makes the receives in progress return early, to speed up a shutdown. If a source can't end a
+    /// receive without leaving messages leased, it does nothing here.
     fn interrupt(&self) {}
 
     /// Like [`Source::interrupt`], but temporary: `true` begins a pause, and `false` ends it. A

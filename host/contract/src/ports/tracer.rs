@@ -121,8 +121,9 @@ pub enum Operation<'a> {
     Send {
         /// The destination.
         sink: &'a dyn Sink,
-        /// The trace context in the message's headers, if the message must keep it. The new span
-        /// then links to that context, instead of replacing it.
+        /// Usually, the new span's context is written into the message's headers. If the message
+        /// must keep the context that it already has, this is that context, and the span links to
+        /// it.
         link: Option<TraceContext>,
     },
 }

@@ -19,10 +19,11 @@ pub enum Field {
     Body(Vec<String>),
 }
 
-/// Matches if each field has one of its values. Without fields, it matches every message.
+/// Lists the allowed values of some fields. A message matches if each of these fields has one of
+/// its allowed values. Without fields, it matches every message.
 ///
-/// Values are compared as text, so `2` equals `"2"` but not `2.0`. A field that is missing has no
-/// value, and neither has a field of a body that isn't JSON.
+/// Values are compared as text, so `2` equals `"2"` but not `2.0`. A missing field matches no
+/// value. If the body isn't JSON, all its fields count as missing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MessageCondition(pub BTreeMap<Field, Vec<String>>);
 

@@ -54,7 +54,7 @@ pub enum BindingState {
     /// The binding has acknowledged the message, or has rejected it and any dead letter is
     /// published.
     Done,
-    /// It gets the message after this time. Zero if it is due now.
+    /// The binding still has to handle the message, after this delay. Zero if it is due now.
     DueIn(Duration),
 }
 
@@ -91,7 +91,8 @@ pub struct MessageKey {
 
 impl MessageKey {
     /// `id` is the message's id at its source. An id alone may belong to several messages, because
-    /// a sender can choose it on RocketMQ. So the key also covers what the sender wrote.
+    /// a sender can choose it on RocketMQ. So the hash also covers the body, the ordering key and
+    /// the sender's headers.
     #[must_use]
     pub fn new(scope: Arc<str>, id: &str, message: &Message) -> Self {
         // Brokers may change the order of the headers.

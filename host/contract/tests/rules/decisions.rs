@@ -90,8 +90,8 @@ proptest! {
         prop_assert!(matches!(decision, Decision::Reject(actual, _) if actual == reason));
     }
 
-    /// The delay after a dead letter couldn't be published is also never longer than ten seconds
-    /// (C-13).
+    /// Also checks `short_backoff`, the delay of a message whose dead letter couldn't be published.
+    /// It must never be longer than ten seconds (C-13).
     #[test]
     fn s_2_a_delay_is_never_longer_than_the_brokers_maximum(
         result in result(), delivery in delivery(), policy in policy(), jitter in 0.0f64..1.0,

@@ -1,10 +1,11 @@
 //! The state of an *attempt*: the work of one binding (a handler of a subscription) on one
 //! delivery.
 //!
-//! An attempt usually makes one call. It makes none for a duplicate. It repeats its call after a
-//! hold (a timed stop that the handler asks for), an abort, a failed batch, a failed canary or an
-//! interrupted transaction. A *mark* records that a message was handled. It is kept in the
-//! handler's database if there is one, and otherwise in the host's store.
+//! An attempt usually makes one call. It makes none for a duplicate. It repeats its call in some
+//! cases, for example if the host has aborted the call, or a conflict has ended its transaction.
+//!
+//! A *mark* records that a message was handled. It is kept in the handler's database if there is
+//! one, and otherwise in the host's *store*, which is the host's own database.
 //!
 //! Codes such as B-3 refer to `docs/how-it-works/rules.md`.
 
@@ -35,7 +36,8 @@ pub(crate) struct Attempt<'a> {
     /// The lock on the message's counter of unfinished calls (see `crash_guard.rs`). It lasts from
     /// before the call until the counter is reset.
     pub(super) counter_lock: Option<KeyLock>,
-    /// Makes other messages that may have crashed a host wait during the call of this one.
+    /// Held during the call if this message may have crashed a host. Other such messages wait for
+    /// it, so that another crash is blamed only on its cause.
     pub(super) suspect_lock: Option<OwnedMutexGuard<()>>,
 
     /// Whether the message may share its next call with others (B-3).
@@ -52,7 +54,8 @@ pub(crate) struct Attempt<'a> {
     pub(super) aborts: u8,
     /// How many of its calls were repeated, because the handler's instances didn't start.
     pub(super) failed_starts: u8,
-    /// Describes the last outage. The status shows the text while this `Arc` is alive.
+    /// Describes the last outage. The subscription's status has a `Weak` reference to the text, so
+    /// it shows the problem until this `Arc` is dropped.
     pub(super) transaction_problem: Option<Arc<String>>,
 }
 

@@ -197,7 +197,8 @@ impl BatchTask {
     ) -> Result<(), Recalled> {
         let size = self.settings.size;
         // A pause or a stop ends the wait, because no more messages will come. The call still takes
-        // place, because releasing the members would use up one delivery of each.
+        // place. If the members went back to their source instead, each would use up one of its
+        // `max_deliveries`.
         tokio::select! {
             () = async { while others.recv_many(members, size).await > 0 {} } => {}
             () = sleep(self.settings.wait) => {}
@@ -257,9 +258,9 @@ impl BatchTask {
         Ok(Some(Box::new(transaction)))
     }
 
-    /// Decides which version gets the batch. A canary may have begun or ended since the members
-    /// joined. If it has begun, a batch that was collected for the active version still goes to
-    /// that version.
+    /// Decides which version gets the batch. A canary's trial may have begun or ended since the
+    /// members joined. A batch that was collected for the active version goes to that version, even
+    /// if a new canary would now accept its first message.
     fn choose_role(&self, first: &Message) -> Role {
         match self.caller.role_of_first_try(first) {
             Role::Canary(canary) if !self.is_canary => Role::Baseline(canary),
@@ -329,8 +330,9 @@ impl BatchTask {
         }
     }
 
-    /// Logs the batch's fault. Returns a tracker that notices if all its messages then succeed
-    /// alone.
+    /// Logs the batch's fault. Returns a tracker that notices if all the batch's messages then
+    /// succeed alone. In that case, the handler's treatment of batches is to blame, and not a
+    /// message.
     fn report_failure(
         &self,
         fault: &Fault,
@@ -373,8 +375,9 @@ impl BatchTask {
     }
 
     /// Waits for something that the call needs, such as an instance. A drain (the start of a
-    /// shutdown) makes a batch stop collecting members and start its call. So the drain must not
-    /// cancel this wait immediately, and allows it [`GRACE`] more.
+    /// shutdown) normally cancels such a wait. But a drain also makes a batch stop collecting
+    /// members, so that it can still make its call. For that to work, the wait continues for up to
+    /// [`GRACE`] after a drain.
     async fn before_call<F: Future>(
         &self,
         leases: &[Arc<LeasedDelivery>],

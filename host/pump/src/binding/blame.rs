@@ -11,15 +11,16 @@ use pumphouse_contract::store::IdHash;
 
 /// How many times one delivery is tried again after an outage interrupted its transaction.
 pub(super) const MAX_OUTAGES: u8 = 6;
-/// How often a message may fail without blame, even if the database works right afterwards. A
-/// failover can cause two such failures: the old server turns read-only, and then closes its
-/// connections.
+/// If the database passes a health check right after a message's transaction has failed, the
+/// message is probably the cause. This many such failures are excused, because a failover can cause
+/// two of them: the old server turns read-only, and then closes its connections.
 const MAX_EXCUSED: u8 = 2;
 /// How many messages a [`FailureHistory`] remembers.
 const MAX_REMEMBERED: usize = 4_096;
 
 /// The last messages whose transactions were interrupted. Their failures are added up across
-/// deliveries, because a lease that can't be extended may have time for only one call.
+/// deliveries. On a broker that can't extend leases, each delivery may have time for only one call,
+/// and so would never see enough failures by itself.
 #[derive(Default)]
 pub(super) struct FailureHistory {
     commits: u64,
@@ -31,8 +32,8 @@ struct Failures {
     id: IdHash,
     /// How many of them were followed by a successful health check of the database.
     while_healthy: u8,
-    /// How many of them came after another message had committed since this message's previous
-    /// failure.
+    /// How many of them were preceded by another message's commit. Only commits since this
+    /// message's previous failure count.
     while_others_commit: u8,
     /// The value of `FailureHistory::commits` at this message's last failure.
     commits: u64,
@@ -50,9 +51,10 @@ impl FailureHistory {
         let none = Failures { id, while_healthy: 0, while_others_commit: 0, commits: self.commits };
         let old = position.and_then(|at| self.messages.remove(at)).unwrap_or(none);
 
-        // If a message crashes the server or fills its disk, the check afterwards proves nothing.
-        // So also blame a message if others commit between its failures. That needs more failures,
-        // because it is weaker evidence: a server that keeps restarting also commits in between.
+        // The health check can't expose a message that crashes the server or fills its disk,
+        // because that looks like a real outage. So also blame a message if other messages commit
+        // between its failures. This rule needs more failures, because its evidence is weaker: a
+        // server that keeps restarting for another reason also commits in between.
         let has_committed = self.commits > old.commits;
         let while_healthy = old.while_healthy.saturating_add(has_passed_check.into());
         let while_others_commit = old.while_others_commit.saturating_add(has_committed.into());

@@ -42,10 +42,10 @@ use crate::record::log::{self, FirstTime};
 use crate::settings::Subscription;
 use crate::waiter::{Recall, Recalled, Until, Waiter};
 
-/// How often one delivery is repeated because the handler's instances fail to start. One outage
-/// uses only one of these repeats, however long it lasts. The limit is for a bad message whose own
-/// call makes the next start fail, for example by exceeding a server's limit on logins. That
-/// message would otherwise loop forever.
+/// How often the call for one delivery is repeated because the handler's instances fail to start.
+/// The message waits until they start again, so one outage uses only one of these repeats, however
+/// long it lasts. The limit is for a bad message whose own call makes the next start fail, for
+/// example by exceeding a server's limit on logins. That message would otherwise loop forever.
 const MAX_FAILED_STARTS: u8 = 3;
 
 /// A message's call that has everything it needs, and can start immediately.
@@ -170,8 +170,9 @@ impl Caller {
         recall.run(Until::PauseOrDrain, allowed).await
     }
 
-    /// Begins the transaction, chooses the version, and waits for its instance. The permits of the
-    /// rate limits are spent last, so that calls start evenly spaced. Cancel-safe.
+    /// Begins the transaction, chooses the version, and waits for its instance. Only then tells the
+    /// rate limits that the call starts. If it told them earlier, calls that had waited for an
+    /// instance could start in a burst. Cancel-safe.
     async fn acquire_instance(
         &self,
         permits: Vec<CallPermit<'_>>,
@@ -207,15 +208,16 @@ impl Caller {
     pub(super) fn role_of_first_try(&self, message: &Message) -> Role {
         let Some(canary) = self.handler.canary() else { return Role::Ordinary };
 
-        // With manual transactions, a failed canary's commits would stay, so it must get no
-        // messages. Such a canary exists only briefly, after a reload has changed the grant and
-        // before the canary is rolled back (T-8).
+        // If the handler commits its own transactions, the host can't undo the work of a failed
+        // canary, so the canary must get no messages. The host normally refuses such a canary. It
+        // exists only briefly, if a reload switches to manual transactions during its trial (T-8).
         if self.committer.has_manual_transactions() {
             return Role::Ordinary;
         }
 
-        // Send the canary no more messages while it can't publish. Each would commit its
-        // transaction, and might then be rejected.
+        // Give the canary no more messages while one of its calls waits for a destination that has
+        // never worked. Each further message would commit its transaction, and then become a dead
+        // letter if the destination still fails.
         if canary.accepts(message) && !self.committer.is_canary_waiting() {
             Role::Canary(canary)
         } else {
@@ -248,9 +250,9 @@ impl Caller {
         attempt.record.unfinished_call_since = None;
 
         let CallEnd::Finished(call) = &end else { return Ok(end) };
-        // Record whether the active version works, for comparison with the canary. Skip the
-        // separate calls after a failed batch: the active version must count as failing until one
-        // of its batches succeeds.
+        // Record whether the active version works, for comparison with the canary. After a failed
+        // batch, don't record the separate calls of its messages. Their successes would hide that
+        // the active version fails on batches.
         if let Role::Baseline(canary) = role
             && !follows_failed_batch
         {
@@ -374,8 +376,8 @@ impl Caller {
     }
 
     /// Checks whether a call has failed only because the handler's instances don't start at all. If
-    /// so, returns `NotStarted`, and the message is tried again later. A redriven message skips the
-    /// check, because it stays a dead letter in any case.
+    /// so, returns `NotStarted`, and the message is tried again later. A redriven dead letter skips
+    /// the check, because a failed redrive loses nothing: the dead letter stays in its destination.
     async fn examine_fault(&self, call: TimedReport, attempt: &mut Attempt<'_>) -> CallEnd {
         if let Some(version) = attempt.record.version.clone()
             && !attempt.incoming.is_redriven()
@@ -453,9 +455,9 @@ impl Caller {
                 score.record_failure(describe_unpublished(&why, message));
                 return Ok(CallEnd::Unpublished(why));
             }
-            // The canary isn't responsible for these endings, so they aren't scored. The next try
-            // goes to the active version, except after a failed batch, when the canary gets the
-            // message again.
+            // These endings aren't scored here, because the canary may not be their cause. After a
+            // failed batch, the canary gets the message again, in a separate call. Any other repeat
+            // goes to the active version.
             end @ (CallEnd::Interrupted(..)
             | CallEnd::Aborted(_)
             | CallEnd::NotStarted(_)
@@ -476,9 +478,9 @@ impl Caller {
         let fault = call.fault().map(|fault| fault.kind);
         self.recorder.retry_after_canary(&attempt.record, &failure, fault);
 
-        // Blame the canary only if the active version handles this message, and wasn't failing on
-        // other messages. Otherwise, an outage that affects both may have ended between the two
-        // calls.
+        // Blame the canary only if the active version acknowledges this message. Even that proves
+        // nothing if the active version was failing on other messages during the canary's call: an
+        // outage may have hit both versions, and ended between the two calls.
         let is_excused = began_in_outage
             || score.is_active_failing()
             || fault.is_some_and(|kind| kind.is_host_fault());
@@ -495,10 +497,10 @@ impl Caller {
         second
     }
 
-    /// Calls the active version with a message that the canary didn't acknowledge. This call counts
-    /// as a continuation of the canary's, so it keeps the slot, and only an abort or a lost lease
-    /// stops it. But it counts towards the rate limits, which protect the services that both
-    /// versions call.
+    /// Calls the active version with a message that the canary didn't acknowledge. This second call
+    /// is treated as part of the canary's call: it keeps the slot, and only an abort or a lost
+    /// lease stops it. But the rate limits count it separately, because they protect the services
+    /// that both versions call.
     async fn run_after_canary(&self, attempt: &mut Attempt<'_>) -> Result<CallEnd, Recalled> {
         let Attempt { record, waiter: Waiter { recall, slot }, .. } = attempt;
         let prepared = async {
@@ -526,8 +528,9 @@ async fn wait_for_answer(
         return Ok((answer, outbox));
     }
 
-    // The batch was aborted. If the cause doesn't affect this message, another member has lost its
-    // lease, and this message can still run alone.
+    // The batch was aborted. If a shutdown or this message's own lease is the cause, the check
+    // below fails. Otherwise, another member has lost its lease, and this message can still run
+    // alone.
     attempt.waiter.recall.check_for_abort().await?;
     let detail = "its batch was aborted, because the lease of another message ended";
     let report = CallReport::fault(Fault::new(FaultKind::Host, detail));

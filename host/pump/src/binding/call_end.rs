@@ -57,7 +57,8 @@ pub(super) enum NoCall {
     BatchCancelled,
     /// The message has left its batch, because the handler's database has a mark with its key.
     LeftBatch,
-    /// The message has crashed hosts too often, so the crash guard rejects it.
+    /// Hosts have died too often during calls for this message, so it is rejected (see
+    /// `crash_guard.rs`).
     CrashesHosts(Reason, RejectionCause),
 }
 

@@ -14,7 +14,8 @@ use pumphouse_contract::{Fault, Message, Outcome, TextError};
 
 use crate::record::log::short_id;
 
-// Each heartbeat of a host carries the canary's first failure, so its description must be small.
+// A host includes the canary's first failure in each heartbeat (its periodic report to the other
+// hosts), so the failure's description must be small.
 const MAX_ERROR_BYTES: usize = 700;
 const MAX_BACKTRACE_LINES: usize = 6;
 
@@ -22,8 +23,8 @@ const MAX_BACKTRACE_LINES: usize = 6;
 pub(super) const MAX_NEW_DESTINATION_RETRIES: u32 = 5;
 
 /// Precedes the messages in a mark if a canary has stored them. A later delivery or a redrive may
-/// publish them, and must know their origin: the outage of a destination that only a canary uses
-/// must never stop the subscription.
+/// publish these messages, and must know that they are a canary's. An unavailable destination
+/// normally stops the subscription, but not if only a canary uses it.
 ///
 /// The prefix is unambiguous. Stored messages start with the number of their format, which is never
 /// this byte.

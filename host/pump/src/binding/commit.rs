@@ -112,8 +112,9 @@ impl Committer {
             return Ok(Ending::Finished { has_committed: false });
         };
 
-        // The host needs the memory of the outgoing messages for other work. The call has already
-        // ended, so abort it now, while its transaction can still be rolled back.
+        // If memory is short, the host may need the outgoing messages' memory for other work. The
+        // handler has already returned, but treat its call as aborted. This is the last moment at
+        // which its transaction can be rolled back.
         if report.has_ack()
             && let Some(outbox) = outboxes.iter().find(|outbox| outbox.bytes() > 0)
             && let Some(reason) = outbox.wait_until_memory_is_needed().now_or_never()
@@ -167,9 +168,9 @@ impl Committer {
             None => Vec::new(),
         };
 
-        // Publishing may be aborted to free memory, because a later try publishes again. The
-        // exception is a commit without a mark, since a later try would apply the transaction
-        // again.
+        // Publishing may be aborted to free memory, because a later try publishes the messages.
+        // That isn't safe if a transaction was committed without a mark: the later try would call
+        // the handler again, and so apply the transaction twice.
         let must_finish = attempt.record.has_committed && !self.settings.has_marks_in_database();
         let abortable = if must_finish { None } else { outbox.as_deref() };
         match unless_aborted(abortable, self.publish(messages, is_canary, attempt)).await {
@@ -188,9 +189,10 @@ impl Committer {
 
     /// Takes the handler's messages out of its outbox.
     ///
-    /// If the marks are in the store, an earlier duplicate may have published its outgoing
-    /// messages, and crashed before it wrote the mark. So reuse its `idempotency-key` headers,
-    /// which let consumers recognize our messages as repeats (P-3).
+    /// A mark in the store is written only after publishing. So an earlier duplicate of the
+    /// incoming message may have published and left no mark, for example because its host crashed.
+    /// Our messages then get the same `idempotency-key` headers as that duplicate's, so that
+    /// consumers recognize them as repeats (P-3).
     async fn take_messages(
         &self,
         outbox: &CallOutbox,
@@ -297,13 +299,13 @@ impl Committer {
                 }
             }
 
-            // Free the lock that lets only one message run at a time if it may have crashed a host
-            // (see `crash_guard.rs`). Otherwise, such messages of all subscriptions would wait for
-            // this destination.
+            // Messages that may have crashed a host run one at a time, under one lock for all
+            // subscriptions (see `crash_guard.rs`). If this message has that lock, free it, so that
+            // the others don't have to wait for this destination.
             attempt.suspect_lock = None;
 
-            // A drain (the stop of this pump) ends the wait, because a reload may have replaced the
-            // destination.
+            // Give up if the subscription is stopping. It may be restarting after a reload that has
+            // replaced the destination, and the old one might never work again.
             let delay = PUBLISH_BACKOFF.after(failures, random_jitter());
             attempt.waiter.idle(Until::Drain, sleep(delay)).await?;
             failures = Count(failures.0.saturating_add(1));
@@ -314,8 +316,9 @@ impl Committer {
     /// work: this message, or an earlier duplicate.
     fn new_outbox(&self, incoming: &Incoming<'_>, original_id: IdHash) -> CallOutbox {
         // Each outgoing message gets an `idempotency-key` header that is derived from `identity`.
-        // That includes `original_id`, because a sender may reuse a deduplication key after its
-        // mark has expired. Consumers must not drop the new messages as repeats (P-3).
+        // The deduplication key alone wouldn't do, because a sender may reuse a key for a new
+        // message after its mark has expired. Consumers would then drop the new outgoing messages
+        // as repeats. So `identity` also includes `original_id` (P-3).
         let key = deduplicate::identity(&self.settings, incoming);
         let identity = if self.settings.deduplicate.is_none() {
             // The id alone isn't enough, so add a hash of the body. On some brokers, senders choose
@@ -331,7 +334,8 @@ impl Committer {
 }
 
 /// Publishes an outbox's messages, but gives up shortly after other work needs their memory.
-/// Otherwise a tenant whose destination is down could keep more than its share for hours.
+/// Otherwise, a tenant whose destination is down could keep more than its share of the host's
+/// memory for hours.
 async fn unless_aborted<F: Future>(
     outbox: Option<&CallOutbox>,
     publish: F,

@@ -50,7 +50,8 @@ pub(super) async fn call_suspect(
 
     if let Admission::Reject(reason, cause) = admit(incoming.decode_error(), unfinished) {
         // The last unfinished call may have committed before the host died, and the message must
-        // not be rejected then. Beginning a transaction finds its mark, if there is one.
+        // not be rejected then. To find out, begin a transaction: `begin` returns an error with the
+        // message's mark if there is one.
         if let Some(database) = &caller.committer.database
             && database.has_marks()
             && let Err(why) = attempt.waiter.idle(Until::Drain, database.begin(incoming)).await?
@@ -60,8 +61,8 @@ pub(super) async fn call_suspect(
         return Ok(CallEnd::NoCall(NoCall::CrashesHosts(reason, cause)));
     }
 
-    // The messages that were in progress during a crash take turns, so that the next crash counts
-    // only against the one that causes it.
+    // A crash leaves an unfinished call for every suspect that was running. Call such messages one
+    // at a time, so that the next crash counts only against the one that causes it.
     let mut suspect_lock = None;
     if unfinished > 0 {
         let turn = guard.suspect_lock.clone().lock_owned();

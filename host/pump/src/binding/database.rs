@@ -27,8 +27,9 @@ use crate::lanes::Lanes;
 use crate::record::log::MAX_TEXT_BYTES;
 use crate::settings::{BindingSettings, Subscription};
 
-/// After an outage of this length, waiting messages are left to other hosts if that costs them no
-/// delivery. A restart or a failover usually ends sooner.
+/// Once an outage has lasted this long, waiting messages go back to their source, in case another
+/// host can reach the database. That happens only if the broker can leave the delivery uncounted. A
+/// restart or a failover of the database usually takes less time.
 const LONG_OUTAGE: Duration = Duration::from_secs(10);
 
 /// The handler's database, as one binding uses it.
@@ -45,7 +46,8 @@ pub(super) struct HandlerDatabase {
     /// other messages.
     pub(super) lanes: Lanes,
     /// Why transactions fail although they can begin, for example on a full disk. Each waiting
-    /// message has an `Arc` of the text, so the status clears when the last one ends.
+    /// message has an `Arc` of the text, so the problem leaves the status when no message waits any
+    /// more.
     transaction_problem: parking_lot::Mutex<Weak<String>>,
     failures: parking_lot::Mutex<FailureHistory>,
     unavailable_since: parking_lot::Mutex<Option<Instant>>,
@@ -156,8 +158,8 @@ impl HandlerDatabase {
         let mut has_passed_check = self.has_passed_check.lock().await;
 
         while !*has_passed_check || self.health.is_unavailable(&self.dependency) {
-            // Sleep before the check. It may pass although transactions fail, and the pump would
-            // then retry without any delay.
+            // Sleep before the check, not after it. The check may pass although transactions fail,
+            // and the subscription would then retry without any delay.
             if self.health.is_unavailable(&self.dependency) {
                 sleep(OUTAGE_RETRY_DELAY).await;
             }

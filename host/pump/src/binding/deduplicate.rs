@@ -26,7 +26,8 @@ pub(super) fn missing_header<'a>(
 ) -> Option<&'a str> {
     let settings = binding.deduplicate.as_ref()?;
     let DeduplicationKey::Header(name) = &settings.key else { return None };
-    // Only redriven messages have `firstMessageId`, so its absence is normal and needs no warning.
+    // `deduplicate.key` may name the header `firstMessageId`. Only redriven messages have that
+    // header, so its absence is normal and needs no warning.
     (name != names::FIRST_MESSAGE_ID && key_in_header(settings, message).is_none()).then_some(name)
 }
 
@@ -61,8 +62,9 @@ pub(super) fn id_hash(incoming: &Incoming<'_>) -> IdHash {
 /// The message's id, or for a redriven message the id that its original had.
 fn id_at_source<'a>(incoming: &Incoming<'a>) -> &'a str {
     // A redrive sets `redrivenFrom` to the id that the source delivered. On other messages, a
-    // sender could have forged that header, so it is ignored. `firstMessageId` is never trusted: a
-    // sender can set it, and a redrive keeps it.
+    // sender could have forged that header, so it is ignored. The header `firstMessageId` also has
+    // an earlier id, but can't be trusted even after a redrive: a sender can set it, and a redrive
+    // keeps the sender's value.
     let message = incoming.message;
     let old_id = incoming.is_redriven().then(|| message.headers.text(names::REDRIVEN_FROM));
     old_id.flatten().unwrap_or(&message.id)

@@ -15,7 +15,8 @@ use tokio::time::Instant;
 
 use super::canary::Role;
 
-/// The status shows a problem after this many batches in a row. A single one may be a short outage.
+/// The status shows a problem after this many failed batches in a row. A single failure may be due
+/// to a short outage.
 const MIN_FAILED_BATCHES: u32 = 3;
 /// The status shows the problem for this long after the last failed batch, unless a batch succeeds.
 const PROBLEM_LIFETIME: Duration = Duration::from_mins(15);
@@ -26,8 +27,8 @@ pub(super) struct FailedBatch {
     pub(super) remaining: AtomicUsize,
     pub(super) failure: CanaryFailure,
     pub(super) role: Role,
-    /// Whether a canary isn't to blame, because the host caused the failure or the active version
-    /// fails too.
+    /// True if the failure must not count against a canary, because the host caused it or the
+    /// active version fails too.
     pub(super) is_excused: bool,
     /// The digest of the version that failed.
     pub(super) digest: String,

@@ -23,7 +23,7 @@ const MAX_CONFLICTS: u8 = 10;
 const CONFLICT_BACKOFF: Backoff =
     Backoff { base: Duration::from_millis(10), max: Duration::from_secs(1), jitter: Jitter::Full };
 /// The delay before a call is repeated after an outage. The waiting message still counts towards
-/// `concurrency`, so the pump soon stops receiving if every transaction fails.
+/// `concurrency`, so the subscription soon stops receiving if every transaction fails.
 const OUTAGE_BACKOFF: Backoff =
     Backoff { base: OUTAGE_RETRY_DELAY, max: Duration::from_secs(15), jitter: Jitter::None };
 
@@ -71,8 +71,8 @@ fn count_conflict(why: &str, attempt: &mut Attempt<'_>) -> AfterInterruption {
 
 fn count_outage(why: &str, attempt: &mut Attempt<'_>) -> AfterInterruption {
     if attempt.outages >= MAX_OUTAGES {
-        // A host fault never rejects the message. That matters, because the last commit may have
-        // succeeded.
+        // Blame the host, because that kind of fault never makes the message a dead letter. It must
+        // not become one: its last commit may have succeeded, with only the answer lost.
         let detail = format!("the database keeps failing during the transaction: {why}");
         return AfterInterruption::Fail(Fault::new(FaultKind::Host, detail));
     }

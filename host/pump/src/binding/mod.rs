@@ -1,5 +1,6 @@
 //! A *binding* connects one handler to a subscription. It decides what happens to a message, and
-//! leaves it to the pump to extend the lease and to tell the broker. Start at [`Binding::handle`].
+//! leaves it to the *pump*, the subscription's receiving loop, to extend the lease and to tell the
+//! broker. Start at [`Binding::handle`].
 //!
 //! With `deduplicate`, a handled message leaves a *mark* under its key, and messages that find a
 //! mark get no call. If the handler has a database, the mark is written there, as a part of the
@@ -110,8 +111,8 @@ impl Binding {
 
     /// Takes the message through the five steps of a binding.
     async fn try_once(&self, attempt: &mut Attempt<'_>) -> Result<TryResult, Recalled> {
-        // 1. Reject a message that couldn't be decoded. The 0 is how often it has crashed a
-        //    host. The crash guard in step 3 checks the real count.
+        // 1. Reject a message that couldn't be decoded. `admit` also rejects messages that have
+        //    crashed hosts. The 0 skips that check, because the crash guard makes it in step 3.
         if let Admission::Reject(reason, cause) = admit(attempt.incoming.decode_error(), 0) {
             return Ok(TryResult::Decided(Decision::Reject(reason, cause)));
         }
@@ -196,9 +197,9 @@ impl Binding {
             attempt.key_lock = lock.map(Into::into);
 
             if attempt.key_lock.is_none() {
-                // If the key isn't this message's id, a different message may have written the
-                // mark. That is true even if the key is the id from before a redrive, because on
-                // some brokers senders choose the ids.
+                // A different message may have written the mark if the key comes from a header. The
+                // same goes for a redriven dead letter, whose key is the id of its original: on
+                // some brokers, a sender can give two messages the same id.
                 attempt.record.mark_may_be_of_other_message = key.name != incoming.message.id;
                 return Ok(KeyStatus::AlreadyHandled);
             }
@@ -354,8 +355,9 @@ impl Binding {
             (format!("{COMMITTED_ERROR_PREFIX}{why}"), RejectionCause::Committed(why.to_string()))
         };
 
-        // Keep the message at its source if a rejection would discard it. That is safe only with a
-        // mark: without one, each further delivery would repeat the transaction.
+        // Without a destination for dead letters, a rejection would discard the message, so leave
+        // it at its source instead. That is safe only if the transaction has written a mark.
+        // Without one, each further delivery would repeat the transaction.
         let would_discard = self.subscription.sinks.for_reason(reason).is_none();
         let decision = if would_discard && self.settings.has_marks_in_database() {
             Decision::Release { delay: attempt.incoming.full_backoff(), is_shortened: false }

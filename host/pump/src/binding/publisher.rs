@@ -97,9 +97,10 @@ impl Publisher {
 
     /// Waits until all destinations are available. Cancel-safe.
     ///
-    /// Only a publish shows that a destination works again. So if no task retries a failed outgoing
-    /// message any more, this function resends it. That is safe, because the handler has
-    /// acknowledged, and a repeat has the same `idempotency-key`.
+    /// Only a publish shows that a destination works again. Normally, the task of the incoming
+    /// message keeps retrying its failed outgoing message. If that task has ended, this function
+    /// resends the message instead. That is safe, because the handler has acknowledged, and a
+    /// repeat has the same `idempotency-key`.
     pub(super) async fn wait_until_working(&self) {
         while !self.failed.lock().is_empty() {
             sleep(OUTAGE_RETRY_DELAY).await;

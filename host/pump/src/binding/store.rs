@@ -25,8 +25,9 @@ use crate::waiter::{GRACE, Recalled, Until, Waiter};
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The first delay between tries to lock a busy key. It doubles up to [`RETRY_DELAY`].
 const MIN_BUSY_DELAY: Duration = Duration::from_millis(5);
-/// How long a duplicate waits after an outage, so that the lock's holder can mark the key first.
-/// The holder may have to wait for a request to time out, and then reconnect.
+/// How long a duplicate waits after an outage of the store, so that the message that had the key's
+/// lock can write its mark first. That message's host may have to wait for a request to time out,
+/// and then reconnect.
 const HOLDER_HEAD_START: Duration = Duration::from_secs(10);
 /// How long a suspect message counts towards its subscription's `concurrency` while it waits for
 /// the store. After that, it is *set aside*, so that another message can be received.
@@ -59,8 +60,8 @@ pub(super) struct StoreClient {
     required: Option<Arc<dyn KeyStore>>,
     health: Arc<Health>,
     set_aside: Arc<Semaphore>,
-    /// Why suspect messages wait. Each of them has an `Arc` of the text, so the status clears when
-    /// the last one ends.
+    /// Why suspect messages wait. Each of them has an `Arc` of the text, so the problem leaves the
+    /// status when none waits any more.
     suspect_problem: Mutex<Weak<String>>,
 }
 
@@ -100,8 +101,8 @@ impl StoreClient {
     }
 
     /// Tries again to lock a key that was busy. After an outage, first gives the previous holder
-    /// time to write its mark. The holder's lock may have expired during the outage, although its
-    /// call has succeeded.
+    /// time to write its mark. The holder's call may have succeeded while its lock expired during
+    /// the outage. Taking the lock immediately would then handle the message twice.
     async fn lock_busy_key(&self, store: &dyn KeyStore, key: &Key) -> LockResult {
         if let Ok(result) = store.lock(key).await {
             return result;
@@ -112,9 +113,9 @@ impl StoreClient {
         self.retry(|| store.lock(key)).await
     }
 
-    /// Marks a message as handled. If the lock is lost, waits for a new one, so that an outage
-    /// doesn't cause another call. Stores nothing if another host has handled the message
-    /// meanwhile.
+    /// Marks a message as handled. If the key's lock has expired, for example in an outage, locks
+    /// the key again and then writes the mark. Giving up would make the next delivery repeat the
+    /// call. Stores nothing if another host has handled the message meanwhile.
     pub(super) async fn mark(&self, store: &dyn KeyStore, key: &mut HeldKey, ttl: Duration) {
         loop {
             let current = &*key.lock;

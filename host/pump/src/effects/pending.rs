@@ -132,8 +132,9 @@ pub(crate) async fn send(
 }
 
 /// Starts the span of a publish, and writes it into the message's `traceparent`, so that the
-/// message's consumer becomes its child. If the handler has chosen the message's context, or an
-/// earlier delivery has stored it, that context stays, and the span only links to it.
+/// message's consumer becomes its child. The header is replaced only if it has the context of
+/// `parent`. Any other context was chosen by the handler or stored by an earlier delivery. It
+/// stays, and the span only links to it.
 fn start_send(
     parent: &dyn ProcessSpan,
     sink: &dyn Sink,

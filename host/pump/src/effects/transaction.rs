@@ -66,9 +66,9 @@ impl OpenTransaction {
         self.transaction.clone()
     }
 
-    /// Commits if the handler has acknowledged every message, and rolls back if not. The outcomes
-    /// in `report` become a fault if the database refuses the commit, or if it rolls back a batch
-    /// (B-4).
+    /// Commits if the handler has acknowledged every message, and rolls back if not. If the
+    /// database refuses the commit, a fault replaces the outcomes in `report`. That also happens if
+    /// a batch is rolled back, because its acks then mustn't count (B-4).
     ///
     /// `took` is the duration of the call. `stored` has the encoded outgoing messages for each of
     /// the transaction's *marks*, the rows that record which messages were handled.
@@ -79,7 +79,9 @@ impl OpenTransaction {
         stored: Vec<Bytes>,
         span: Option<&dyn ParentSpan>,
     ) -> TransactionEnd {
-        // With manual transactions, a commit only checks that the handler has left none open (T-8).
+        // With manual transactions, the handler commits its own work. Our commit then only checks
+        // that it has left nothing uncommitted, which matters as soon as it has acknowledged one
+        // message (T-8).
         let is_manual = self.transaction.status() != TransactionStatus::PerCall;
         let must_commit = if is_manual { report.has_ack() } else { report.has_only_acks() };
         if !must_commit {

@@ -222,8 +222,8 @@ impl Keeper {
         Ok(())
     }
 
-    /// The time until the next extension. That is due when half of a lease's length is left. It
-    /// waits at least a second, unless the lease's reserve begins sooner.
+    /// The time until the next extension, which is due when half of `settings.length` is left. The
+    /// result is at least a second, unless only the reserve would be left by then.
     fn time_until_extension(&self, time_left: Duration) -> Duration {
         let until_half = time_left.saturating_sub(self.settings.length / 2);
         let until_reserve = time_left.saturating_sub(self.settings.reserve);

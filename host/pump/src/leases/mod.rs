@@ -172,9 +172,10 @@ impl LeasedDelivery {
 
     /// Whether the lease allows work that takes this long. Cancel-safe.
     ///
-    /// A lease that can't be extended must last longer than `work`. Any other lease allows the work
-    /// while its extensions continue. If it has nearly ended, this function waits for the result of
-    /// the next extension, but gives up before the broker can deliver the message again.
+    /// A lease that can't be extended must last longer than `work`, not counting its reserve. A
+    /// lease that can be extended allows any work, for as long as the table keeps extending it. If
+    /// only its reserve is left, this function waits for the next extension. It returns false if
+    /// none succeeds until shortly before the lease ends.
     pub async fn confirm_time_for(&self, work: Duration) -> bool {
         if self.wait_until_lease_lost().now_or_never().is_some() {
             return false;
@@ -231,9 +232,11 @@ impl LeasedDelivery {
         self.table.keeper.usable_time(&self.entry)
     }
 
-    /// How long before the lease's end its work stops, if no extension succeeds. The broker's lease
-    /// ends earlier than ours by the latency of the receive. Without this margin, another host
-    /// could handle the message, and the next one with its key, while our call still runs (S-6).
+    /// If no extension succeeds, the message's work stops this long before the lease's end. The
+    /// broker started its timer when it sent the message, and we started ours when the message
+    /// arrived, so the lease ends a little earlier than we think. Without this margin, another host
+    /// could handle the message, and the next one with its ordering key, while our call still runs
+    /// (S-6).
     ///
     /// The margin is the reserve, but at most a quarter of the lease. In a short lease, the reserve
     /// begins at about the time when the extension is sent, so a full margin would stop the work

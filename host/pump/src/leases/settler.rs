@@ -177,9 +177,9 @@ impl Settler {
 
     fn max_linger(&self) -> Duration {
         match self.source.capabilities().ordering {
-            // The source delivers the next message of a key only after this settlement, so
-            // lingering delays that message. Without an order, it delays none, and a short linger
-            // is always allowed.
+            // An ordered source delivers the next message of a key only after this settlement, so
+            // lingering delays that message. On an unordered source, no message waits for the
+            // settlement, so a short linger is always allowed.
             Ordering::Key => self.linger.max_linger(),
             Ordering::None => self.linger.max_linger().max(SHORT_LINGER),
         }

@@ -2,7 +2,8 @@
 //! of the host's memory. All sizes are bytes.
 //!
 //! A broker doesn't say beforehand how large its messages are. So a receive asks for as many as fit
-//! if they are as large as the recent ones. If they are larger, the source ends the batch early.
+//! if they are as large as the recent ones. If they turn out to be much larger, the source returns
+//! fewer than were asked for, if its broker allows that.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
@@ -14,7 +15,8 @@ use tokio::time::sleep;
 
 /// The expected size until the first message arrives.
 const FIRST_SIZE: usize = 1 << 20;
-/// Other subscriptions free memory too, so a receive that waits for it polls.
+/// How often a receive that waits for memory checks again. It has to poll, because other
+/// subscriptions don't notify it when they free memory.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 pub(crate) struct ReceivedMessages {

@@ -31,8 +31,9 @@ use self::shared::SharedLimit;
 use crate::carryover::Carryover;
 use crate::settings::{BindingSettings, Subscription};
 
-/// After this many messages in a row have needed no call, receives are no longer limited by the
-/// number of calls that the sandbox has room for.
+/// A receive normally asks for no more messages than the sandbox has room to handle. That limit is
+/// lifted after this many messages in a row have needed no call, for example because they were
+/// duplicates.
 const MIN_MESSAGES_WITHOUT_CALL: usize = 100;
 
 /// The right to process one message. Dropping it lets the next message start.
@@ -88,8 +89,8 @@ impl Slot {
 
 /// The limits that apply to every message of a subscription. A receive reserves them.
 pub(crate) struct Limits {
-    /// The subscription's `concurrency`, lowered to the number of messages that a handler's own
-    /// limit on calls allows.
+    /// The maximum number of messages in progress. It is the configured `concurrency`, or less if a
+    /// handler's own limit on concurrent calls allows fewer messages.
     concurrency: usize,
     /// The subscription's `concurrency`, as it is configured.
     max_concurrency: usize,
@@ -106,9 +107,9 @@ pub(crate) struct Limits {
 /// The limits of one binding. A message acquires them just before its call.
 pub(crate) struct BindingLimits {
     subscription: Arc<Limits>,
-    /// Applies `concurrency` and the database's `max_connections` to the calls of received and
-    /// redriven messages together. It is separate from the permits in `Slot::own`, because a
-    /// redrive might never get one of those: idle receives keep them all while they wait for
+    /// Limits the calls of received and redriven messages together, to `concurrency` and to the
+    /// database's `max_connections`. A redrive can't use the permits in `Slot::own` for that
+    /// purpose. It might never get one, because receives can keep them all while they wait for
     /// messages.
     calls: Arc<SharedLimit>,
     /// The handler's limit, if the subscription has several handlers. A receive can't reserve it,
@@ -178,9 +179,10 @@ impl BindingLimits {
 
 impl Limits {
     pub(crate) fn new(subscription: &Subscription) -> Self {
-        // A handler's own limit also limits the whole subscription if it is the only handler, or
-        // has no filter and so gets every message. If leases can't be extended, every handler's
-        // limit does, because a received message can't wait for a busy handler.
+        // Find the handlers whose limits on calls also limit how many messages the subscription
+        // receives. That is true of a subscription's only handler, and of a handler without a
+        // `when`, which gets every message. If leases can't be extended, it is true of all
+        // handlers, because a received message then can't wait for a busy one.
         let can_wait = subscription.source.capabilities().extends_lease;
         let all_apply = subscription.bindings.len() == 1 || !can_wait;
         let limiting =

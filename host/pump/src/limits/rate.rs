@@ -10,8 +10,8 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// Timers are coarse, so calls often start a little late. A call that is up to this much late
-/// doesn't delay the following ones. To stay within the rate nevertheless, each second or minute is
-/// taken to be this much longer.
+/// doesn't delay the following ones. The gap after a late call is then shorter than usual. To stay
+/// within the rate nevertheless, a rate of 100 per second is applied as 100 per 1.02 seconds.
 const CATCH_UP: Duration = Duration::from_millis(20);
 /// Messages are received this long before their calls may start, so that the broker's latency
 /// doesn't lower the rate.
@@ -22,8 +22,8 @@ const MAX_COMPETING_RECEIVES: u32 = 16;
 /// Spaces calls evenly, for one subscription or for all of a tenant. Idle time earns no credit.
 ///
 /// The limit is enforced when a call starts. Receives are paced too, so that excess messages wait
-/// at the broker and not in the host. Pacing the receives wouldn't be enough, because a long poll
-/// may return its messages at any time.
+/// at the broker and not in the host. Pacing only the receives wouldn't be enough, because several
+/// long polls can return their messages at the same moment.
 #[derive(Debug)]
 pub struct RateLimiter {
     rate: Rate,
@@ -52,7 +52,8 @@ impl RateLimiter {
         Self::divided_by(rate, Arc::new(AtomicU32::new(1)))
     }
 
-    /// Allows one host's share of the rate. The number of hosts may change at any time.
+    /// Creates a limiter that allows this host the rate divided by `hosts`. The number of hosts may
+    /// change at any time.
     #[must_use]
     pub fn divided_by(rate: Rate, hosts: Arc<AtomicU32>) -> Self {
         let (messages, period) = match rate {

@@ -15,8 +15,8 @@ const JSON: &str = "application/json";
 /// characters.
 const MAX_TRACESTATE_LEN: usize = 512;
 
-/// The host's header names that are in none of the lists of [`names`]. The header `pumphouse` has
-/// the packed metadata on brokers that allow only a few headers.
+/// The host's header names that are in none of the lists of [`names`]. If a broker allows only a
+/// few headers, the host packs several of a dead letter's headers into one, called `pumphouse`.
 const OTHER_NAMES: [&str; 5] = [
     names::REDRIVEN_FROM,
     names::FIRST_MESSAGE_ID,
@@ -55,8 +55,8 @@ pub fn is_host_metadata(name: &str) -> bool {
 /// with a more exact JSON type, such as `application/cloudevents+json`, replaces it.
 ///
 /// Publishing writes the media type as `content-type` anyway, so that header is removed. A header
-/// with another spelling stays, because its readers may need that spelling, but it gets the same
-/// value.
+/// with another spelling, such as `contentType`, stays, because consumers may look for that
+/// spelling. Its value becomes the chosen media type.
 pub(super) fn merge_content_type(message: &mut Outgoing) {
     let Some(own) = &mut message.content_type else { return };
     let headers = message.headers.iter().filter(|(name, _)| is_content_type(name));

@@ -39,8 +39,8 @@ pub type NamedSinks = BTreeMap<Arc<str>, Arc<dyn Sink>>;
 /// nothing.
 pub struct CallOutbox {
     incoming: Arc<Message>,
-    /// A hash that has been fed the input which all identities of this outbox share. Each identity
-    /// continues from a clone of it.
+    /// An unfinished hash of the input that all identities of this outbox share. Each identity
+    /// clones it, and adds its message's position and destination.
     origin: Sha256,
     /// The granted destinations. `None` accepts any name.
     destinations: Option<Arc<NamedSinks>>,
@@ -71,7 +71,7 @@ impl Outbox for CallOutbox {
         headers::continue_trace(&mut traced.headers, &self.incoming.headers, self.trace.get());
 
         // If the trace headers make the message too large, add it without them. They come from the
-        // sender, who must not be able to make the handler's message fail.
+        // sender of the incoming message, who must not be able to make the handler's publish fail.
         self.insert(destination, traced).or_else(|_| self.insert(destination, message))
     }
 
@@ -96,7 +96,8 @@ impl CallOutbox {
     }
 
     /// An outbox for these destinations. `scope` names the subscription and its handler. `identity`
-    /// names the call's work, and is the same each time that this work is repeated.
+    /// identifies the incoming message, and must be the same for all its redeliveries and
+    /// duplicates.
     #[must_use]
     pub fn new(
         incoming: Arc<Message>,

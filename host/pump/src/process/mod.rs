@@ -45,9 +45,10 @@ use crate::waiter::{Recall, Recalled, Until, Waiter};
 /// The delay of a message whose delivery count can't be read (C-6).
 const UNREADABLE_DELAY: Duration = Duration::from_secs(10);
 
-/// A message with several bindings can be redelivered slightly before a binding's retry is due,
-/// because a broker's clock never agrees exactly with the store's. If it is at most this early, it
-/// waits in the host. Releasing it again would cost a delivery.
+/// If a message has several bindings, the host's store records when each one's retry is due. The
+/// broker may redeliver the message slightly before that time, because its clock never agrees
+/// exactly with the store's. A message that is at most this early waits in the host. Releasing it
+/// again would use up one of its `max_deliveries`.
 const MAX_EARLY_WAIT: Duration = Duration::from_millis(250);
 
 /// The delay before a failed removal is sent again.
@@ -111,15 +112,16 @@ impl Processor<'_> {
     /// Processes the message after the earlier ones with its ordering key.
     async fn process_in_order(&mut self, mut place: Place, waiter: &mut Waiter<'_>) {
         if !place.has_turn() {
-            // Free the permits that we share with the tenant's other subscriptions. The message
-            // ahead may need them, and the two would deadlock. If leases can't be extended, that
-            // doesn't happen: the message ahead gives up before its lease ends.
+            // Free the permits that we share with the tenant's other subscriptions. If we kept them
+            // and the message ahead needed them, the two messages would deadlock. If leases can't
+            // be extended, we can keep them, because the message ahead then gives up before its
+            // lease ends.
             if self.leased.is_extendable() {
                 waiter.slot.free_shared();
             }
-            // Requests to the broker shouldn't wait for this message while it is queued. Even a
-            // pause, a shutdown or a lost lease doesn't end the wait for its turn, because messages
-            // must also be released in their order.
+            // This message won't be settled soon, so other settlements shouldn't wait to share a
+            // request with it. Nothing cancels the wait for its turn, not even a pause, a shutdown
+            // or a lost lease, because messages must also be released in their order.
             self.expected_settlement.withdraw();
             place.wait_for_turn().await;
             self.expected_settlement = self.context.linger.expect_settlement();
@@ -208,8 +210,7 @@ impl Processor<'_> {
 
         let signals = &self.context.signals;
         match attempt.record.unfinished_call_since {
-            // The call was cut short. Only an abort or a lost lease does that, and there was no
-            // abort.
+            // The call was cut short, and not by an abort. So its lease must have been lost.
             Some(started) if !signals.abort.is_cancelled() => {
                 let decision = self.decide_recalled();
                 binding.recorder().call_lost_lease(&mut attempt.record, started, &decision);
@@ -222,10 +223,10 @@ impl Processor<'_> {
             None => {}
         }
 
-        // Ask the source not to count a delivery whose call didn't start. The exception is the
-        // first delivery of a message with several bindings. If the next delivery looked like the
-        // first again, it wouldn't ask the store which bindings are done, and would repeat their
-        // calls.
+        // Ask the source not to count a delivery whose call didn't start. But if the subscription
+        // has several bindings, a first delivery must count. The host asks the store which bindings
+        // are done only on a redelivery. If the next delivery looked like the first again, the host
+        // would repeat their calls.
         let needs_count = self.context.bindings.len() > 1 && self.incoming.is_first_delivery();
         if attempt.record.unfinished_call_since.is_none() && !needs_count {
             self.undo_count();
@@ -365,8 +366,8 @@ impl Processor<'_> {
         }
     }
 
-    /// Whether the message must be released, because the pump is paused or drains. If so, it first
-    /// waits until the broker has answered all receives.
+    /// Whether the message must be released, because the subscription is paused or drains. Before
+    /// it returns true, it waits until the broker has answered all receives.
     async fn must_release(&self, waiter: &mut Waiter<'_>) -> bool {
         if self.context.signals.is_releasing() {
             Box::pin(self.wait_for_pending_receives(waiter)).await;
@@ -374,9 +375,9 @@ impl Processor<'_> {
         self.context.signals.is_releasing()
     }
 
-    /// Keeps a message that is about to be released until the broker has answered all receives of
-    /// this pump. Otherwise, each of them would take the message again, and the broker would count
-    /// each time. Also returns if the pump is resumed.
+    /// Delays a message's release until the broker has answered all of this subscription's
+    /// receives. Otherwise, each waiting long poll would get the released message again, and the
+    /// broker would count each of those deliveries. Also returns if the subscription is resumed.
     async fn wait_for_pending_receives(&self, waiter: &mut Waiter<'_>) {
         let Signals { pause, drain, .. } = &self.context.signals;
         let ended = async {
@@ -419,7 +420,8 @@ impl Processor<'_> {
     }
 
     /// Processes a message for several bindings (C-20). It stays at its source until all are done.
-    /// Between deliveries, the store keeps its schedule: who is done, and when the others are due.
+    /// Between deliveries, the store keeps its schedule: which bindings are done, and when the
+    /// others are due.
     async fn process_with_several(&self, bindings: &[&Binding], waiter: &mut Waiter<'_>) -> bool {
         let schedule = Schedule::load(self.context, bindings, &self.incoming, waiter).await;
         let Ok(mut schedule) = schedule else {
@@ -500,9 +502,11 @@ impl Processor<'_> {
 
     /// Saves one binding's result in the store.
     ///
-    /// If the binding has rejected the message and there is no destination, the broker may route
-    /// the rejection itself when the message is finally removed (C-12). That fact is saved first:
-    /// once the binding is saved as done, no later delivery would learn of its rejection.
+    /// If a rejected message has no destination, some brokers can route it themselves, as RabbitMQ
+    /// does with a dead-letter exchange (C-12). The host asks for that when it removes the message,
+    /// which may be several deliveries later. So the rejection is saved too. It is saved first,
+    /// because once the binding is saved as done, no later delivery calls it and learns of the
+    /// rejection.
     async fn save_result<'a>(
         &self,
         binding: &'a Binding,

@@ -1,6 +1,7 @@
 //! Publishes a copy of a rejected message, its dead letter. The original is removed only after the
-//! copy is confirmed (C-9 to C-13). A *sink* is the client that publishes to a destination. If the
-//! host dies in between, there may be a second copy.
+//! copy is confirmed (C-9 to C-13). If the host dies between these two steps, the message is
+//! delivered again, and may get a second copy. A *sink* is the client that publishes to a
+//! destination.
 //!
 //! Codes such as C-9 refer to `docs/how-it-works/rules.md`.
 
@@ -86,7 +87,8 @@ impl Rejected<'_> {
     /// The delay before the original is delivered again, if its copy couldn't be published.
     fn retry_delay(&self, error: &PublishError) -> Duration {
         match error {
-            // Trying again soon would only repeat the call and the refusal.
+            // The destination will refuse this copy again, so an early redelivery would only repeat
+            // the handler's call.
             PublishError::Refused(..) | PublishError::CopyRefused(..) => {
                 self.incoming.full_backoff()
             }

@@ -21,9 +21,10 @@ use crate::health::{Dependency, OUTAGE_RETRY_DELAY};
 use crate::incoming::Incoming;
 use crate::waiter::{GRACE, Recalled, Waiter};
 
-/// The name of a pseudo-handler. The store has a state under this name if the message must be
-/// rejected at its broker, instead of acknowledged, when all bindings are done (C-12). It can't
-/// clash with a real handler, because those names contain a slash.
+/// A state under this name means that a binding has rejected the message, and that there is no
+/// destination for it. When all bindings are done, the host then reports the message to its broker
+/// as rejected, instead of acknowledged (C-12). States are saved by handler name, but this name
+/// can't clash with a real one, because those contain a slash.
 const REJECTION_MARK: &str = "rejected";
 
 /// The states of one message's bindings during one delivery.
@@ -33,7 +34,8 @@ pub(crate) struct Schedule<'a> {
     /// When each handler that isn't done is due.
     due: BTreeMap<&'a str, Instant>,
     /// How long it took to save each handler's state. The store starts the delay when it writes, so
-    /// its due time may be this much later than ours. A redelivery before then would be wasted.
+    /// its due time may be this much later than ours. A redelivery before the store's due time
+    /// wouldn't call the handler, so the release adds this duration to its delay.
     save_durations: BTreeMap<&'a str, Duration>,
     /// Whether the store may have states for the message.
     is_stored: bool,
@@ -46,8 +48,8 @@ pub(crate) struct Schedule<'a> {
 /// be redelivered once for each binding, and reach `max_deliveries` sooner.
 struct SharedBackoff {
     delay: Duration,
-    /// The time that is saved for each of these bindings: `delay` after the first failure. They all
-    /// have the same one, so the next delivery calls them all.
+    /// When these bindings are due: `delay` after the first of them failed. The same time is saved
+    /// for all, so the next delivery calls them all.
     due: Instant,
     /// When the broker should deliver the message again: `delay` after the last failure, so that
     /// the last binding gets its full backoff too.

@@ -28,11 +28,11 @@ use crate::settings::BindingSettings;
 const FREE_SHARED_AFTER: Duration = Duration::from_millis(50);
 /// Maximum wait of a receive that must keep its shared permits.
 const SHORT_POLL: Duration = Duration::from_secs(1);
-/// The pause after an empty receive that has kept its shared permits, so that other subscriptions
-/// get a turn.
+/// If a receive has kept its shared permits and returned no messages, the next receive waits this
+/// long. Other subscriptions can use the permits meanwhile.
 const EMPTY_PAUSE: Duration = Duration::from_millis(200);
-/// A short delay that lets the calls of the previous receive start, so that the handler's
-/// `wait_for_room` includes them.
+/// A short delay before we ask the sandbox how many more calls it can run. It lets the calls of the
+/// previous receive start, so that the answer takes them into account.
 const DISPATCH_DELAY: Duration = Duration::from_millis(5);
 /// With `batch`, a receive lingers until it has at least this many slots, even if `batch.size` is
 /// smaller. SQS charges the same for a request with one message as for one with ten.
@@ -68,8 +68,9 @@ impl Capacity {
             own: Arc::new(Semaphore::new(context.limits.concurrency())),
             context,
             // Receive one message at a time if a receive can return several with the same ordering
-            // key. Otherwise, deferring the first would release the others too, and use up one
-            // delivery of each (C-18).
+            // key. If we received several and the first was deferred, the others would have to go
+            // back to the source too, to keep their order. Each would use up one of its
+            // `max_deliveries` (C-18).
             max_batch: if capabilities.batch_may_share_key {
                 1
             } else {
@@ -118,9 +119,10 @@ impl Capacity {
         Reservation { slots, _room_lock: room_lock, _memory: memory }
     }
 
-    /// Whether the next receive is the first one, or the first after a failure. Such a receive
-    /// doesn't wait for shared permits or room that other subscriptions use, because the host
-    /// doesn't count as ready until it succeeds.
+    /// Whether the next receive is the first one, or the first after a failure. The host doesn't
+    /// report itself as ready until that receive has succeeded. So the receive must not be delayed
+    /// by other subscriptions, and doesn't wait for room in the sandbox. If its source can extend
+    /// leases, it doesn't wait for shared permits either.
     fn is_connecting(&self) -> bool {
         !self.context.health.is_connected()
     }
@@ -169,8 +171,9 @@ impl Capacity {
             return;
         }
 
-        // Stop lingering when there are as many free slots as running messages. The running
-        // messages must keep the processors busy until the broker answers this receive.
+        // Stop lingering when there are as many free slots as running messages. If more messages
+        // finished first, too few would be left to keep the processors busy until the broker
+        // answers this receive.
         let until = Instant::now() + max_linger;
         let enough = self.max_slots_to_collect().min(max);
         while slots.len() < enough && slots.len() < linger.expected_settlements() {
@@ -180,8 +183,9 @@ impl Capacity {
         }
     }
 
-    /// A receive stops lingering at this many slots. The messages of a batch free their slots
-    /// together, so waiting for more would delay the next batch until another call has ended.
+    /// A receive stops lingering at this many slots. With `batch`, all messages of a call free
+    /// their slots together. Further slots would come only when another call ends, and waiting for
+    /// that would delay the next batch.
     fn max_slots_to_collect(&self) -> usize {
         let batch = self.context.subscription.settings.batch;
         batch.map_or(usize::MAX, |batch| batch.size.max(MIN_SLOTS_WITH_BATCHES))
@@ -201,8 +205,9 @@ impl Capacity {
         }
     }
 
-    /// Runs a receive. Frees its shared permits if it waits for messages while other subscriptions
-    /// need them. A source that can't extend leases keeps them, because its messages can't wait.
+    /// Runs a receive. If no message arrives soon and other subscriptions need the shared permits,
+    /// frees them. Messages that arrive later must then wait for new permits. They can't afford
+    /// that wait if the source can't extend leases, so in that case the receive keeps its permits.
     pub(crate) async fn run_receive<T>(
         &self,
         slots: &mut [Slot],

@@ -26,15 +26,16 @@ use crate::settings::Subscription;
 /// The usual maximum of concurrent receives, each of which has its own loop. It is enough to hide
 /// the broker's latency.
 const USUAL_LOOPS: usize = 8;
-/// A pump with many slots needs more loops than usual. It gets one for every ten full receives that
-/// fit into its slots. That is enough if a call takes at least ten times as long as a receive.
+/// A pump with many slots needs more loops than usual. For example, 2,000 slots take 200 receives
+/// of ten messages to fill, so that pump gets 200 / 10 = 20 loops. That is enough if a call takes
+/// at least ten times as long as a receive.
 const BATCHES_PER_LOOP: usize = 10;
 const MAX_LOOPS: usize = 64;
-/// With a rate limit, a pump has at most as many concurrent receives as calls may start within this
-/// time.
+/// A rate limit also limits the concurrent receives, to the number of calls that may start within
+/// this time. For example, 50 calls per second allow about five receives.
 const RATE_WINDOW: Duration = Duration::from_millis(100);
-/// The minimum time between two probes, so that the removal of one can fail before the next is
-/// received.
+/// The minimum time between two probes. It gives the first probe's removal time to succeed or fail
+/// before the next probe is received.
 const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(200);
 /// The delays between failed receives.
 const RECEIVE_BACKOFF: Backoff = Backoff {
@@ -81,8 +82,9 @@ impl Receiver {
         self.loops_for(self.context.limits.concurrency())
     }
 
-    /// The number of concurrent receives for this many slots. A low rate limit reduces it: a
-    /// receive doesn't reserve its share of the rate, so many concurrent ones would fetch too much.
+    /// The number of concurrent receives for this many slots. A low rate limit reduces it. Each
+    /// receive asks for as many messages as the rate allows, without regard to other open receives,
+    /// so many of them together would fetch too much.
     fn loops_for(&self, slots: usize) -> usize {
         let batches = slots.div_ceil(self.capacity.max_batch());
         let max = (batches / BATCHES_PER_LOOP).clamp(USUAL_LOOPS, MAX_LOOPS);
@@ -140,8 +142,8 @@ impl Receiver {
         }
     }
 
-    /// Receives once. A shutdown doesn't cancel it: messages that the broker is sending would stay
-    /// leased.
+    /// Receives once. A shutdown doesn't cancel the request, because messages that the broker is
+    /// already sending would then stay hidden until their leases end.
     pub(crate) async fn receive(
         &self,
         permit: &mut ReceivePermit<'_>,

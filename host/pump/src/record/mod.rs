@@ -2,8 +2,8 @@
 //!
 //! An *attempt* is the work of one *binding* (a handler of a subscription) on one delivery, and has
 //! one [`AttemptRecord`]. The [`Recorder`] reports it, with the decision, to the metrics, the log,
-//! the trace, `pumphouse tail`, the binding's health, and the counts of `status` and of tenants. It
-//! does that at three moments, because an outage can put hours between them:
+//! the trace, `pumphouse tail`, the binding's health, and the counts that the status shows. It
+//! reports in three separate steps, because during an outage hours can pass between them:
 //!
 //! 1. [`Recorder::call_ended`]: the handler has answered or failed.
 //! 2. [`Recorder::attempt_ended`]: the binding has decided, and any dead letter has been sent.
@@ -284,8 +284,9 @@ impl Recorder {
         }
     }
 
-    /// Counts the attempt against the binding's health, unless the handler has acknowledged, or has
-    /// chosen a delay.
+    /// Counts the attempt against the binding's health, unless the handler has acknowledged the
+    /// message. A deferral with a delay that the handler has chosen doesn't count either, because
+    /// it is deliberate.
     fn record_failed_attempt(
         &self,
         record: &AttemptRecord<'_>,
@@ -339,8 +340,8 @@ impl Recorder {
     }
 
     fn end_span(&self, record: &mut AttemptRecord<'_>, decision: &Decision) {
-        // A duplicate gets a span although it had no call. A message that only waited and returns
-        // to its source gets none, and neither does one that is ignored because it is unmatched.
+        // A duplicate gets a span although it had no call. No span is started here for a message
+        // that returns to its source without a call, or for one that matches no handler.
         if !matches!(decision, Decision::Release { .. }) && !self.is_for_unmatched() {
             self.start_span(record);
         }

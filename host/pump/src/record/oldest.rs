@@ -15,11 +15,11 @@ use pumphouse_contract::{Message, Mono};
 use super::streak::FORGET_AFTER;
 
 /// The maximum length of the message's id and of its ordering key. Senders can make them very long,
-/// and each heartbeat of the host carries both.
+/// and the host includes both in each heartbeat, its periodic report to the other hosts.
 const MAX_NAME_BYTES: usize = 100;
 
-/// The maximum number of tracked messages. Further ones are ignored. They are usually younger than
-/// the tracked ones, unless another host has already retried them.
+/// The maximum number of tracked messages. Further ones are ignored. That rarely hides the oldest
+/// message, because a message that fails later is usually younger.
 const MAX_MESSAGES: usize = 256;
 
 #[derive(Default)]

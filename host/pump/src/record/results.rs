@@ -7,8 +7,9 @@
 //!   meanwhile. This finds an outage even if few messages fail, as in a queue with one ordering
 //!   key.
 //!
-//! Only an acknowledgement is a success. A rejection ends a message's retries too, but it is no
-//! recovery: a stalled binding then counts as failing.
+//! Only an acknowledgement is a success. A rejection ends a message's retries too, but it doesn't
+//! show that the handler works again. So if a stalled binding rejects a message, the binding counts
+//! as failing from then on.
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
@@ -33,14 +34,15 @@ const MAX_FAILED_IDS: usize = 1024;
 /// the source may be empty by then, so that no success could end them.
 const REPORT_REJECTIONS_FOR: Duration = Duration::from_hours(1);
 
-/// A delivery that didn't succeed. A confirmed acknowledgement is no failure, and neither is a
-/// deferral with a delay that the handler chose.
+/// A delivery that didn't end in a confirmed acknowledgement. If the handler has deferred the
+/// message with a delay of its own choice, that is deliberate, and isn't a failure.
 pub(crate) struct Failure<'a> {
     pub(crate) message_id: &'a str,
     /// Whether later messages wait for this one, because of its ordering key.
     pub(crate) blocks_others: bool,
     /// Whether the message counts as failed. False if it only went back to its source without an
-    /// answer, as at a pause. It then still counts as waiting.
+    /// answer, as at a pause. Such a message can't make the binding *failing*, but its wait still
+    /// counts towards a stall.
     pub(crate) is_counted: bool,
     /// The time until the next delivery. `None` if the message was rejected.
     pub(crate) retry_in: Option<Duration>,
@@ -73,12 +75,13 @@ struct Failures {
     digest: String,
     expires_at: Mono,
     last_cause: String,
-    /// For each failed message, by the hash of its id, the `Second::at` whose `failed` includes it.
+    /// Maps the hash of each failed message's id to the second in which its failure is counted. A
+    /// later result of the same message takes the failure out of that second again.
     counted_at: HashMap<u64, u64>,
     /// The retries since the last success.
     streak: Option<Streak>,
-    /// The hash of the message's id, if the whole streak consists of one message's retries, and
-    /// that message blocks no others. A single bad message among good ones is no stall.
+    /// Set if all retries in `streak` belong to one message, and that message blocks no others. It
+    /// is the hash of that message's id. A single bad message among good ones isn't a stall.
     only_message: Option<u64>,
     /// If a message was rejected during a stall, how long the stall had lasted. It is kept after
     /// the streak has expired, so that the binding doesn't look healthy just because its messages

@@ -15,8 +15,8 @@ use tokio::time::sleep;
 
 use crate::common::{CAPABILITIES, FakeHandler, Setup, always, eventually, setup, stop};
 
-/// The log of all tests. It is global, because `tracing` caches for all threads whether an event is
-/// wanted.
+/// The log of all tests. Tests can't have separate logs, because `tracing` caches whether an event
+/// is enabled, and all threads share that cache.
 static LOG: LazyLock<Arc<Buffer>> = LazyLock::new(|| {
     let buffer = Arc::new(Buffer::default());
     tracing_subscriber::fmt().json().with_writer(buffer.clone()).init();
@@ -66,6 +66,7 @@ async fn the_status_and_the_tail_show_each_outcome() {
         }
     });
     let setup = setup(CAPABILITIES, 1, handler);
+    // The first dead letter fails to be published, so `bad` is delivered twice.
     *setup.dead_letter.refuse.lock().unwrap() = 1;
     let (pump, tail) = (setup.start(), &setup.subscription.tail);
     // Deliveries are only recorded for a while after each read, so keep reading.
@@ -128,7 +129,8 @@ async fn each_fault_gets_a_short_line_and_a_repeated_one_gets_one_warning() {
     let handler = FakeHandler::new(|id, count| async move {
         // JSON escapes each quote, which doubles the length of the log line.
         let quotes = "\"".repeat(20_000);
-        // Other errors and successes come between the repeated ones.
+        // Every tenth message fails with the same error, and the others each with a different one.
+        // So the fifth repeated error is that of message 40.
         let error = if id.ends_with('0') { "no Records" } else { &id };
         let fault = Fault {
             backtrace: vec![quotes.clone()],

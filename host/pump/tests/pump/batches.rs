@@ -202,8 +202,9 @@ async fn in_a_backlog_a_batch_starts_as_soon_as_another_one_ends() {
     setup.binding().handler = Arc::new(handler.clone());
     setup.subscription.settings.batch = Some(BatchSettings { size: 100, wait: WAIT });
 
-    // Stagger the first four batches, so that they also end at different times. A receive that
-    // waited for the next batch's slots too would then delay the calls.
+    // Stagger the first four batches, so that they also end at different times. When a batch ends,
+    // the pump must receive the next one immediately. If it waited for a second batch to end first,
+    // there would be gaps between the calls.
     let _pump = setup.start();
     for ids in [0..100, 100..200, 200..300, 300..2_000] {
         ids.for_each(|id| setup.source.publish(&id.to_string(), None));

@@ -216,9 +216,12 @@ async fn a_fault_of_the_host_is_not_blamed_on_the_canary() {
     assert_eq!(counts(&canary), (0, 0, 5));
 }
 
-/// The canary hangs for its whole deadline. If the lease can't be extended, only 5 s are left for
-/// the active version. If that is too little, the active version gets the next delivery, without
-/// the canary. `deliveries` has the delivery counts that the active version sees.
+/// The canary hangs for its whole deadline. If the lease can't be extended, only 5 s of it are left
+/// for the second call. If the active version needs longer, its call is aborted, and it gets the
+/// message again in the next delivery.
+///
+/// In the table, `seconds` is the duration of the active version's call, and `deliveries` has the
+/// delivery counts that this version sees.
 #[tokio::test(start_paused = true)]
 async fn a_canary_that_hangs_leaves_the_message_to_the_current_version() {
     for (extends_lease, seconds, deliveries, expected) in [
@@ -269,6 +272,8 @@ async fn the_second_call_counts_towards_the_rate() {
     assert_eq!((setup.handler.calls(), setup.source.left()), (vec![("m0".to_owned(), 0)], 0));
 }
 
+/// A *suspect* is a message that was delivered more often than `max_deliveries`, and so may have
+/// crashed a host. A *redrive* gives a dead letter to its handler again.
 #[tokio::test(start_paused = true)]
 async fn retries_suspects_and_redrives_skip_the_canary() {
     for hold in [None, Some(Duration::from_secs(1))] {

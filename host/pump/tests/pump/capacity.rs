@@ -61,8 +61,8 @@ fn limited(room: Option<usize>) -> (Setup, watch::Sender<Option<usize>>) {
     (setup, sender)
 }
 
-/// With little room, there is one small receive after another. The first receive doesn't wait for
-/// room.
+/// With room for three calls, the pump asks for at most three messages at a time. The pump's first
+/// receive doesn't wait for room, so one message is handled even without any.
 #[tokio::test(start_paused = true)]
 async fn c_18_a_pump_receives_only_what_its_handler_has_room_for() {
     let (setup, room) = limited(Some(0));
@@ -136,7 +136,8 @@ fn sharing(
     })
 }
 
-/// Each call takes longer than a message can wait without an extended lease.
+/// Each call takes 20 s. A message that was received too early couldn't wait that long for its slot
+/// without an extension of its lease.
 #[tokio::test(start_paused = true)]
 async fn c_18_a_busy_tenant_costs_no_deliveries() {
     for (capabilities, concurrency, limit) in SOURCES
@@ -181,9 +182,9 @@ async fn an_idle_subscription_lends_its_slot() {
     }
 }
 
-/// The same message arrives twice. The first copy waits for the tenant's only slot. The second was
-/// received with that slot, and waits for the first because they are duplicates. Unless it frees
-/// the slot, the two deadlock.
+/// The same message arrives twice. The first copy waits for the tenant's only slot. The second copy
+/// can get that slot when it is received, but must then wait for the first, because they are
+/// duplicates. Unless the second frees the slot, the two deadlock.
 #[tokio::test(start_paused = true)]
 async fn two_copies_of_a_message_do_not_block_their_tenant() {
     let (handler, _) = counting_concurrency(Duration::from_secs(20));
@@ -314,8 +315,8 @@ async fn a_shutdown_does_not_wait_for_the_rate() {
     assert_eq!(setup.events.count("ReleasedWithoutCall"), 0);
 }
 
-/// Four subscriptions share 100 calls per minute, and the first has only 10. All their receives are
-/// open when messages come.
+/// Four subscriptions share a limit of 100 calls per minute, and the first also has its own limit
+/// of 10. They are idle at first, so all their long polls return messages at the same moment.
 #[tokio::test(start_paused = true)]
 async fn no_minute_has_more_calls_than_the_rate_even_after_idling() {
     for capabilities in SOURCES {

@@ -222,13 +222,15 @@ proptest! {
             sleep(Duration::from_mins(10)).await;
             eventually("the source is empty", || setup.source.left() == 0).await;
 
-            // Redrive all messages, even those that were handled. That can really happen, because a
-            // broker's own dead-letter policy may move a message whose ack was lost.
+            // Redrive all messages, even those that were handled. A handled message can really
+            // become a dead letter: if its ack is lost, the broker's own dead-letter policy may
+            // move it.
             ledger.records().endings.clear();
             ledger.records().publishes.clear();
             for transfer in &case.transfers {
                 match pump.redrive(redriven(transfer), Unfinished).await {
-                    // It found the original's mark. The work must be complete all the same.
+                    // The redrive found a mark in the store, and skipped the call. The assertion
+                    // below checks that the transfer's work is complete in this case too.
                     Err(RedriveError::Duplicate) if case.has == Has::MarksInStore => {}
                     result => result.unwrap(),
                 }

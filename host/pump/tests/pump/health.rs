@@ -95,8 +95,8 @@ async fn a_pump_that_may_not_remove_messages_slows_down_and_counts_none_as_handl
         setup.source.fail(&id, &[SettleFailure::Refused]);
         setup.source.publish(&id, None);
     };
-    // Publish more messages than the open receives can take, so that none of those is left when the
-    // pump slows down.
+    // Publish more messages than the open receives can take. Otherwise, a receive from before the
+    // slowdown could still be open, and would take many of the later messages at once.
     (0..CONCURRENT + 5).for_each(|number| publish(format!("first {number}")));
     sleep(Duration::from_secs(30)).await;
     assert_problem(&pump, Condition::Failing, "refuses to remove it: scripted");
@@ -269,8 +269,8 @@ async fn one_bad_message_among_good_ones_is_healthy_although_most_calls_are_its_
 
 #[tokio::test(start_paused = true)]
 async fn a_few_failing_messages_are_a_stall_that_their_rejection_does_not_end() {
-    // Either two messages fail, or a single one that blocks the others with its ordering key. A
-    // single message without a key wouldn't count as a stall.
+    // In the first case, two messages fail. In the second, only one fails, but it has an ordering
+    // key, and so blocks later messages. A single message without a key wouldn't count as a stall.
     for (count, key) in [(2, None), (1, Some("key"))] {
         let (setup, is_down) = with_service(10);
         let pump = setup.start();

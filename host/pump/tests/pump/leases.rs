@@ -170,8 +170,9 @@ async fn no_extension_overlaps_or_follows_a_release() {
 }
 
 /// The lease lasts 12 s, and can't be extended during the outage. Its reserve begins at 7 s, and
-/// the host gives it up at 9 s. At 8 s, the first handler's call ends, and its ack must be ignored.
-/// For the second handler, a hold (a time without calls) ends at 8 s, and no new call may start.
+/// the host gives it up at 9 s. The test has two cases. In the first, a call ends at 8 s, and its
+/// ack must be ignored. In the second, a hold (a time without calls) ends at 8 s, and no new call
+/// may start.
 #[tokio::test(start_paused = true)]
 async fn no_call_starts_or_ends_while_its_lease_is_about_to_be_lost() {
     let late = Duration::from_secs(8);
@@ -209,7 +210,8 @@ async fn s_3_time_in_a_backlog_does_not_count() {
     }
 }
 
-/// An old message with a window of a minute. Its handler retries much faster than the backoff.
+/// A subscription with a retry window of a minute, and a message that has already waited 65 s in
+/// the backlog. The handler defers it by 1 s each time, although the backoff starts at 10 s.
 fn quick_retries() -> (Setup, Arc<FakeBindingStates>) {
     let handler = always(Outcome::Defer(Some(Duration::from_secs(1))));
     let mut setup = setup(CAPABILITIES, 1, handler);

@@ -79,7 +79,8 @@ async fn a_busy_key_does_not_wait_for_other_calls() {
     }
 }
 
-/// Each receive asks for one message and gets it, which looks like a backlog.
+/// Long calls use 49 of the 50 slots, so each receive asks for one message and gets it. To the
+/// pump, such full receives look like a backlog, in which waiting for other calls usually pays off.
 #[tokio::test(start_paused = true)]
 async fn a_busy_key_in_the_last_free_slot_does_not_wait_for_long_calls() {
     let handler = FakeHandler::new(|id, _| async move {

@@ -66,7 +66,8 @@ async fn s_6_a_deferred_message_holds_back_only_its_own_key() {
     stop(&pump).await;
 }
 
-/// So no message has to be released behind the deferred A1, and none loses a delivery.
+/// A2 and A3 stay at the source while A1 is deferred. So they needn't be released, and lose no
+/// delivery.
 #[tokio::test(start_paused = true)]
 async fn c_18_messages_are_received_one_at_a_time_if_a_batch_may_share_a_key() {
     let handler = FakeHandler::new(|id, count| async move {
@@ -104,8 +105,9 @@ async fn c_6_a_message_with_an_unreadable_count_is_released() {
     stop(&pump).await;
 }
 
-/// The pump must not treat the message as blocked by its own earlier delivery. It would then
-/// release the message again, which would lose a delivery each time.
+/// Until a release is confirmed, the pump makes later messages with the same ordering key wait, and
+/// then releases them too. It must not treat a redelivery of the same message like that, or the
+/// message would lose a delivery each time.
 #[tokio::test(start_paused = true)]
 async fn c_18_a_message_that_returns_before_its_release_is_confirmed_is_handled() {
     for concurrency in BOTH {
@@ -125,7 +127,8 @@ async fn c_18_a_message_that_returns_before_its_release_is_confirmed_is_handled(
 
 /// The broker has removed A1, but doesn't confirm that, so the pump releases A2 and A3 to keep them
 /// behind it. They come back before their releases are confirmed. So the pump's queue for the key
-/// never becomes empty, and still remembers A1 as unfinished.
+/// never becomes empty, and still remembers A1 as unfinished. The pump must handle A2 and A3
+/// nevertheless, instead of releasing them again.
 #[tokio::test(start_paused = true)]
 async fn s_6_messages_are_released_only_once_behind_one_that_never_returns() {
     let setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack));

@@ -328,6 +328,8 @@ async fn a_redrive_without_a_name_calls_only_the_handlers_that_are_not_done() {
     setup.subscription.bindings.push(BindingSettings::new(added, S(30), setup.events.clone()));
     let pump = setup.start();
     let headers = [("empty", ""), ("redrivenFrom", "m")].into_iter().collect();
+    // The redriven message has the same content as `m`, including the header `empty` that the fake
+    // source adds. Otherwise, it wouldn't find `m`'s states in the store.
     let moved = Message { id: "new".into(), headers, body: "body".into(), ..Message::default() };
 
     for _ in 0..2 {

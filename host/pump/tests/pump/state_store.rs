@@ -242,7 +242,8 @@ async fn s_5_a_message_that_lost_its_key_while_it_waited_is_not_handled_again() 
         let pump = setup.start();
         eventually("leased", || !setup.state.leases.lock().unwrap().is_empty()).await;
 
-        // The lock of the crash guard's counter stays valid.
+        // Act as another host that has taken over the deduplication key and handled the message.
+        // Only the lock of the crash guard's counter stays valid.
         setup.state.leases.lock().unwrap().retain(|key, _| key.kind == KeyKind::Suspect);
         setup.state.handled.lock().unwrap().push("m".into());
         eventually("acknowledged", || setup.source.left() == 0).await;

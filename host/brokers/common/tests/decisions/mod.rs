@@ -8,13 +8,15 @@ use pumphouse_broker_common::{
     SourceInfo, Warning,
 };
 
-/// How the host reacts to a setting. In an expectation, `T` is a part of the warning or error.
+/// How the host reacts to a setting. `T` is the text of the warning or error. A test's expectation
+/// needs to give only a part of that text.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Decision<T = &'static str> {
     Warns(T),
+    /// The host warns that it can't read the setting.
     Unverified(T),
     Refuses(T),
-    /// Refuses, unless `provision` is `create`.
+    /// A resource is missing, so the host refuses to start unless `provision` is `create`.
     Missing(T),
 }
 
@@ -23,7 +25,7 @@ use Decision::{Missing, Refuses, Unverified, Warns};
 /// Expects no warning and no error.
 pub(crate) const WORKS: &[Decision] = &[];
 
-/// A subscription with a `dead_letter`, and its connection.
+/// The subject of a test: a subscription with a `dead_letter`, and its connection to the broker.
 pub(crate) struct Subject {
     connection: Box<dyn Connection>,
     source: SourceConfig,

@@ -119,8 +119,9 @@ impl Records {
 pub struct Ledger {
     records: Arc<Mutex<Records>>,
     canary: Option<Arc<RunningCanary>>,
-    /// The wait for a lock that the database reports. It is outside `records`, because reading the
-    /// pump's status reads this field, and tests do that while they have `records` locked.
+    /// The wait for a lock that the database reports. The pump's status reads this field, and tests
+    /// ask for the status while they have `records` locked. So inside `records`, it would cause a
+    /// deadlock.
     pub lock_wait: Option<LockWait>,
     pub runaway_statement: Option<RunawayStatement>,
     pub transactions: TransactionMode,
@@ -188,6 +189,8 @@ impl Ledger {
         };
 
         if let Some(transaction) = effects.transaction {
+            // The fake statement is just the call's number. It tells the transaction which call it
+            // belongs to.
             let statement = Statement { text: call.to_string(), parameters: Vec::new() };
             transaction.query(statement).await.unwrap();
         }
@@ -242,7 +245,9 @@ impl pumphouse_contract::ports::CallMemory for NeededMemory {
     }
 }
 
-/// The message that redrives the dead letter of a transfer.
+/// The message that a redrive makes of a transfer's dead letter. It has a new id, and
+/// `redrivenFrom` has the old one. The pump must ignore its `firstMessageId`, which a sender could
+/// have forged.
 pub fn redriven(transfer: &str) -> Message {
     let headers = [("redrivenFrom", transfer), ("firstMessageId", "forged")].into_iter().collect();
     let (id, body) = (format!("new id of {transfer}"), "body".into());

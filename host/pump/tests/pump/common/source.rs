@@ -129,7 +129,8 @@ impl FakeSource {
             .insert(id.to_owned(), failures.iter().copied().collect());
     }
 
-    /// Adds deliveries that ended without an outcome.
+    /// Raises a message's delivery count, as if it had been delivered `times` times to hosts that
+    /// never answered.
     pub fn add_lost_deliveries(&self, id: &str, times: u32) {
         *self.queue.lock().unwrap().deliveries.entry(id.to_owned()).or_default() += times;
     }

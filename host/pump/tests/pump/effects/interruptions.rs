@@ -1,6 +1,8 @@
-//! Tests transactions that fail as in an outage although their message may be the cause, and calls
-//! that wait for locks in the database. `strict` sets up a subscription that rejects after one
-//! failure, with a list of how its calls end.
+//! Tests failed transactions that look like an outage of the database, although their message may
+//! be the cause. Also tests calls that wait for locks in the database.
+//!
+//! `strict` sets up a subscription that rejects a message after one failure. Its second argument
+//! says how the handler's first calls end. Each committed call adds an entry to `rows`.
 //!
 //! A test whose name starts with `t_1` checks rule T-1 of `docs/how-it-works/rules.md`.
 
