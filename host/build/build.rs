@@ -54,8 +54,8 @@ fn main() -> Result<(), Box<dyn Error>> {
 
         let folder = Path::new("../..").join(folder);
         for part in *parts {
-            // No other file mentions a new library, because the builders find libraries by listing
-            // this folder. So Cargo must watch the folder itself to notice one.
+            // The folder `libraries` has our adaptations of third-party libraries. Adding one
+            // changes no existing file, so Cargo must watch the folder itself to notice it.
             if *part == "libraries" {
                 println!("cargo::rerun-if-changed={}", folder.join(part).display());
             }

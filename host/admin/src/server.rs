@@ -39,10 +39,12 @@ const MAX_HEADER_BYTES: usize = 16 * 1024;
 /// Serves requests on `listener` until `shutdown` completes. Then finishes open requests, for at
 /// most [`SHUTDOWN_TIMEOUT`].
 ///
-/// A connection carries one request and lasts at most [`CONNECTION_TIMEOUT`], unless it deploys.
-/// The client must send the request's headers within [`HEADER_TIMEOUT`]. The size of the body is
-/// limited. If too many connections are at the same stage of a request, the client with the most
-/// of them loses its oldest. Dropping the future closes all connections.
+/// A connection carries one request and lasts at most [`CONNECTION_TIMEOUT`]. A deployment, a
+/// rollback or a change of a setting gets more time. The client must send the request's headers
+/// within [`HEADER_TIMEOUT`]. The size of the body is limited. So is the number of connections at
+/// each stage of a request, such as sending the headers or reading the response. If a stage is
+/// full, the client with the most connections there loses its oldest one. Dropping the future
+/// closes all connections.
 ///
 /// # Errors
 /// Fails if the listener's address can't be read.

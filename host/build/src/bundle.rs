@@ -85,7 +85,8 @@ impl Built {
         Self { component, files, package_sizes: BTreeMap::new() }
     }
 
-    /// Bundles the project's folder `assets`. Compiled code needs no other files.
+    /// For compiled languages. Bundles only the project's folder `assets`, because the handler
+    /// doesn't need its source files at run time.
     pub(crate) fn with_assets(component: Vec<u8>, project: &Project) -> Result<Self> {
         let mut files = Bundle::default();
         // List the project's files only if it has assets. Listing is slow if the project has build

@@ -32,7 +32,8 @@ const FLAGS: &[&[&str]] = &[
     // The SDK replaces these functions of the C library.
     &["-D__assert_fail=ph_assert_fail", "-Drand=ph_rand", "-Dsrand=ph_srand"],
     &["-Drandom=ph_random", "-Dsrandom=ph_srandom"],
-    // Without these checks, null pointers and buffer overflows don't crash in WebAssembly.
+    // In WebAssembly, using a null pointer or overflowing a buffer normally corrupts memory
+    // silently. These checks make the handler crash instead.
     &["-Xclang", "-fsanitize=null,array-bounds", "-fstack-protector-strong"],
 ];
 
@@ -69,8 +70,8 @@ fn sources(project: &Path) -> Result<Vec<PathBuf>> {
 }
 
 /// Downloads Zig if it is missing, and returns the compiler's path. A lock makes concurrent builds
-/// download it only once. Its folder is renamed into place at the end, so no build sees half a
-/// download.
+/// download it only once. Zig is unpacked into a temporary folder, which is then renamed, so no
+/// build sees half a download.
 fn install_zig(tools: &Path) -> Result<PathBuf> {
     let folder = tools.join(format!("zig-{ZIG_VERSION}"));
     let lock = File::create(tools.join("zig.lock"))?;

@@ -26,8 +26,9 @@ pub fn save_entry(path: &Path, entry: &str) -> Result<()> {
     if parse(&text)?.as_deref() == Some(entry) {
         return Ok(());
     }
-    // Saving would replace the link with a copy of its target. An untrusted project could use that
-    // to get a private file copied into its folder.
+    // If the file is a symbolic link, saving would replace it with a copy of its target. An
+    // untrusted project could link to one of the user's private files, and so get it copied into
+    // the project's folder.
     ensure!(!path.is_symlink(), "it is a symbolic link");
 
     let old = toml_span::parse(&text)?.pointer(POINTER).map(|value| value.span);

@@ -53,8 +53,9 @@ fn has_handlers(toml: &Value<'_>) -> bool {
     tenants.is_some_and(|tenants| tenants.values().any(|tenant| tenant.has_key("handlers")))
 }
 
-/// Returns the values of all keys named `file`, `state` or `*_file`, at any depth. Searches plain
-/// TOML, because a configuration may not validate if this program was compiled without its brokers.
+/// Returns the values of all keys named `file`, `state` or `*_file`, at any depth. Doesn't use the
+/// parser for configurations, which would refuse a file that uses a broker that this program was
+/// compiled without.
 fn find_paths<'a>(table: &'a Value<'_>) -> Vec<&'a str> {
     let mut paths = Vec::new();
     for (key, value) in table.as_table().into_iter().flatten() {

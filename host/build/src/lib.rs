@@ -1,7 +1,8 @@
 //! Turns a project into one component, with the language's usual tools.
 //!
-//! Each language has a module that builds the code and chooses the files to bundle. The host
-//! compiles only the code, so a change to the files takes effect without compiling.
+//! Each language has a module that builds the code and chooses the files to bundle. A handler can
+//! read those files at run time. They aren't part of what the host compiles, so a version that
+//! changes only bundled files needn't be compiled again.
 //!
 //! Start at [`build`], which calls the module of the project's language. Those modules share the
 //! steps in `script`, `wrap`, `bundle` and `tool`. `project` describes the user's folder.

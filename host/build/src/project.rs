@@ -8,14 +8,15 @@ use ignore::{DirEntry, WalkBuilder};
 
 use crate::host_files;
 
-/// The folder for a project's test cases, which the build leaves out of the component. That can't
-/// remove Python code by accident, because Python can't import a name with a hyphen.
+/// The folder for a project's test cases, which the build leaves out of the component. The name has
+/// a hyphen so that it can't be the name of one of the project's Python packages, which would be
+/// left out too.
 pub const CASES_FOLDER: &str = "test-cases";
 
 /// The folder in a project where builds keep their intermediate results.
 const WORK_FOLDER: &str = ".pumphouse";
 
-/// The symbolic links that each build creates in `WORK_FOLDER`.
+/// The symbolic links that builds create in `WORK_FOLDER`.
 const OWN_LINKS: [&str; 2] = ["sdk/node_modules", "files/python"];
 /// Where npm links to the programs of packages. Builds don't use them.
 const NPM_LINKS_FOLDER: &str = "node_modules/.bin";
@@ -91,8 +92,8 @@ impl Project {
     /// Fails if `WORK_FOLDER` contains a symbolic link. An untrusted project could ship that folder
     /// with a link in it, and the build would then overwrite or bundle the link's target.
     ///
-    /// The links that builds create themselves aren't an error. But they could be forged too, so
-    /// this function removes them.
+    /// A link at a path where our own builds create one isn't an error. An untrusted project could
+    /// have put it there too, so this function removes it.
     pub(crate) fn refuse_links(&self) -> Result<()> {
         let work = self.folder.join(WORK_FOLDER);
         let mut pending = vec![work.clone()];

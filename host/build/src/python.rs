@@ -17,8 +17,9 @@ const LIBRARIES_FOLDER: &str = "0";
 pub(crate) fn build(project: &Project) -> Result<Built> {
     let mut built = script::build(project, "python3", "build.py", PYTHON_BUILDER)?;
 
-    // The script lists the project's files that must not be bundled. For example, packages that
-    // were installed into the project's folder are now in `LIBRARIES_FOLDER` too.
+    // The script lists the project's files that must not be bundled. For example, if the user has
+    // installed packages into the project's folder, the script has put them into
+    // `LIBRARIES_FOLDER`, and they would be bundled twice.
     let left_out = fs::read_to_string(project.work_folder()?.join("left-out.txt"))?;
     left_out.lines().for_each(|path| built.files.remove(Path::new(path)));
     built.package_sizes = built.files.sizes_in(LIBRARIES_FOLDER.as_ref())?;

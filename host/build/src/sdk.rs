@@ -10,7 +10,8 @@ use crate::file::{NEW_FILE_MODE, replace};
 use crate::guests::{C_SDK, Files, GO_SDK, PYTHON_SDK, RUST_SDK};
 use crate::project::{Language, Project};
 
-/// The path with which Go's SDK imports its own package in `guests/go`.
+/// The import path of Go's SDK as it is written in `guests/go`. A project's copy gets a path in the
+/// project's own module instead.
 const GO_IMPORT_IN_SOURCE: &str = "\"orders/pumphouse\"";
 
 /// The copy of the SDK that [`write_sdk`] has written.
@@ -23,7 +24,7 @@ pub struct SdkCopy {
     /// A sentence that tells the user how the project's code gets the SDK.
     pub usage: String,
     /// Source files in the folder that aren't part of this SDK, and were left alone. Their paths
-    /// start in the folder.
+    /// are relative to `folder`.
     pub other_files: Vec<PathBuf>,
 }
 

@@ -2,7 +2,8 @@
 
 use crate::guests::WIT;
 
-/// The names and texts of the files in `wit/`, without those for other hosts. Each is one package.
+/// The names and texts of the files in `wit/`, without those in `other-hosts/`. Each file is one
+/// WIT package.
 pub(crate) fn packages() -> Vec<(&'static str, &'static str)> {
     let is_package = |path: &str| path.ends_with(".wit") && !path.starts_with("other-hosts/");
     let name = |path: &'static str| path.rsplit_once('/').map_or(path, |(_, name)| name);

@@ -14,9 +14,10 @@ use wit_parser::{Resolve, UnresolvedPackageGroup, WorldId};
 
 use crate::wit;
 
-/// The start of the WIT world that describes a module. The world may list more imports than the
-/// module uses, because the component keeps only the used ones. But the module must have every
-/// export of its world. So `world` appends only the optional exports that the module has.
+/// The start of the WIT *world* for a module, which is the list of its imports and exports. The
+/// world may list more imports than the module uses, because the component keeps only the used
+/// ones. But the module must have every export of its world. So the function `world` appends only
+/// the optional exports that the module has.
 const WORLD_START: &str = "
     package pumphouse:wrap;
 

@@ -132,7 +132,8 @@ fn check_admin_token(config: &Config, report: &Report<'_>) {
 }
 
 /// Reports an invalid database URL. A URL that can't be read gets only a warning, because it may
-/// exist only on the machine where the host runs. `if_unreadable` ends that warning.
+/// exist only on the machine where the host runs. The text `if_unreadable` is appended to that
+/// warning.
 fn check_database_url(
     key: &str,
     url: &Secret,
@@ -192,8 +193,9 @@ fn parse_and_check(
         return Err(report.finish());
     };
 
-    // This check comes first, because it needs `reads_dead_letters` as the file sets it. The next
-    // step also sets that field automatically.
+    // This check must come first. It lets a tenant read another tenant's dead letters only if the
+    // file sets `reads_dead_letters`. The next step sets that field for every subscription that
+    // reads dead letters, and the check would then always pass.
     sharing::check(&config, &report);
     config.find_readers_of_dead_letters();
     config.apply_batches();

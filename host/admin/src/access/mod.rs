@@ -122,8 +122,8 @@ impl Access {
     }
 }
 
-/// Refuses a request without a valid token, and adds the [`Caller`] to the others. A request ends
-/// early if its token is revoked.
+/// Refuses a request without a valid token, and attaches the [`Caller`] to a request with one. A
+/// tenant's request ends early if its token is revoked while the request runs.
 pub(crate) async fn check(
     State(access): State<Arc<Access>>,
     Extension(peer): Extension<SocketAddr>,
@@ -167,8 +167,8 @@ async fn respond(connection: &StageTracker, request: Request, next: Next) -> Api
     Ok(response)
 }
 
-/// The `From` header as one word, so that it can't imitate the address and the token that follow it
-/// in the audit log.
+/// The name in the `From` header, turned into one word. The audit log shows a caller as `NAME from
+/// ADDRESS with token TOKEN`, so a name with spaces could fake the rest of that text.
 fn claimed_name(headers: &HeaderMap) -> Option<String> {
     let name = text(headers, header::FROM).filter(|name| !name.is_empty())?;
     Some(shorten(
@@ -187,7 +187,8 @@ fn text(headers: &HeaderMap, name: HeaderName) -> Option<&str> {
 }
 
 /// Logs the first refused request immediately, and then at most one line per `LOG_INTERVAL`, with
-/// the number of refusals since the previous line. Holds `None` while no task is logging.
+/// the number of refusals since the previous line. A background task writes the lines. The mutex
+/// holds `None` while that task isn't running.
 #[derive(Default)]
 struct RefusalLog(Mutex<Option<Refusals>>);
 

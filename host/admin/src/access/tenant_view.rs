@@ -35,8 +35,9 @@ pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
         hosts: view,
         readiness: all.readiness.clone(),
 
-        // These ports aren't filtered. Their methods take a name, and endpoints must first check
-        // that name with the filtered ports above or with `Caller::handler`.
+        // These ports aren't filtered. Their methods take the name of a tenant, handler or
+        // subscription. An endpoint must first check that the caller owns that name, with the
+        // filtered ports above or with `Caller::handler`.
         limits: all.limits.clone(),
         values: all.values.clone(),
         logs: all.logs.clone(),

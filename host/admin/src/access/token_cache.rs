@@ -12,7 +12,8 @@ use pumphouse_store::tokens::{self, Token, Tokens};
 use tokio::time::{Instant, timeout};
 
 /// How long the cached tokens are used. A revoked token can therefore start requests for this long.
-/// A request that is already open checks its token at this interval, so it can last twice as long.
+/// An open request checks its token against the cache at the same interval, so it may go on for up
+/// to two seconds after the revocation.
 pub(crate) const MAX_AGE: Duration = Duration::from_secs(1);
 /// An unknown token makes the host read the tokens again if they are older than this. So a newly
 /// created token is refused for at most this long.
@@ -28,7 +29,7 @@ pub(crate) struct TokenCache {
     store: Arc<dyn Tokens>,
     snapshot: Mutex<Option<Snapshot>>,
     /// Locked while the store is read. A request whose token is in a fresh snapshot doesn't wait
-    /// for this lock, because anybody can keep it busy by sending wrong tokens.
+    /// for this lock, because anybody can keep the lock busy by sending wrong tokens.
     reading: tokio::sync::Mutex<()>,
 }
 

@@ -43,8 +43,8 @@ pub(crate) async fn read_deliveries(
         let Some(next) = after else {
             return Err(ApiError(StatusCode::NOT_FOUND, format!("no subscription {name:?}")));
         };
-        // The client has polled before, so the subscription did exist. A reload removes a
-        // subscription briefly while it restarts it, so return an empty page instead of an error.
+        // The client has polled before, so the subscription did exist. It may only be restarting
+        // after a reload of the configuration, so return an empty page instead of an error.
         return Ok(json_response(StatusCode::OK, DeliveryList { next, ..DeliveryList::default() }));
     }
 
@@ -54,8 +54,9 @@ pub(crate) async fn read_deliveries(
     Ok(json_response(StatusCode::OK, body))
 }
 
-/// The tenant's only subscription. A tenant with several must name one: a read of all subscriptions
-/// would make the host record the deliveries of every tenant.
+/// The tenant's only subscription. A tenant with several must name one. The host records a
+/// subscription's deliveries only while somebody reads them, and a read without a name would turn
+/// that on for every tenant.
 fn only_subscription(ports: &AdminPorts) -> ApiResult<String> {
     match ports.subscriptions.list().as_slice() {
         [only] => Ok(only.name.clone()),

@@ -1,4 +1,6 @@
-//! Starts jobs that scan, redrive or discard dead letters, and returns their results (D-6, D-7).
+//! Starts jobs that scan, redrive or discard dead letters, and returns their results (D-6, D-7). A
+//! *scan* reads the dead-letter queues, and updates the host's index of them. A *redrive* hands
+//! dead letters back to their handlers.
 
 use std::time::Duration;
 
@@ -89,8 +91,9 @@ pub(crate) async fn redrive(
         return Err(invalid("a corrected body needs exactly one id".into()));
     }
 
-    // Check a tenant's `to` here. If the job checked it, its errors would reveal whether another
-    // tenant has a subscription with this name.
+    // `to` names a subscription. For a tenant, check that name here. The job knows all
+    // subscriptions, so its errors would reveal whether another tenant has a subscription with this
+    // name.
     if let Some(name) = &to
         && !caller.is_operator()
         && !ports.subscriptions.list().iter().any(|status| status.name == *name)
@@ -120,7 +123,8 @@ pub(crate) async fn redrive(
 
 /// Refuses a tenant's redrive to a subscription that the operator has paused. A redrive ignores
 /// pauses, so the tenant could use it to run a handler that the operator has stopped. Without a
-/// `target`, the redrive may reach any of the tenant's subscriptions, so none may be paused.
+/// `target`, the redrive could reach any of the tenant's subscriptions, so it is refused if the
+/// operator has paused any of them.
 fn refuse_paused_targets(ports: &AdminPorts, target: Option<&String>) -> ApiResult<()> {
     for SubscriptionStatus { name, .. } in ports.subscriptions.list() {
         if target.is_none_or(|target| *target == name)

@@ -134,9 +134,9 @@ async fn set_paused(caller: &Caller, subscription: &str, is_paused: bool) -> Api
         );
         return Err(ApiError(StatusCode::CONFLICT, error));
     }
-    // If the store has failed, the change normally still applies on this host. A tenant's resume is
-    // the exception, because only the store knows whether the operator has paused the subscription.
-    // So fail before logging it.
+    // If the store has failed, the change normally still applies on this host. But a tenant's
+    // resume doesn't: a tenant must not undo the operator's pause, and only the store knows who has
+    // paused. So in that case, return the error before the audit log records a change.
     if by == Actor::Tenant && !is_paused {
         result.clone()?;
     }

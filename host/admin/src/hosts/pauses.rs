@@ -30,7 +30,8 @@ pub(crate) async fn wait_for_hosts(
     is_paused: bool,
 ) -> Option<UnconfirmedPause> {
     let deadline = Instant::now() + MAX_WAIT;
-    // A host that is joining doesn't list its subscriptions yet, so it may have this one.
+    // A host that has just started (`is_joining`) doesn't list its subscriptions yet. It may have
+    // this subscription, so count it as behind.
     let is_behind = |host: &&HostReport| {
         host.subscriptions.get(subscription).map_or(host.is_joining, |it| it.is_paused != is_paused)
     };
@@ -43,7 +44,7 @@ pub(crate) async fn wait_for_hosts(
             return None;
         }
 
-        // Waiting is pointless if only hosts that send no more heartbeats are behind.
+        // Stop waiting if all the hosts that are behind have stopped sending heartbeats.
         let are_all_silent = reports.is_complete() && !reports.living().iter().any(is_behind);
         if are_all_silent || Instant::now() >= deadline {
             return Some(UnconfirmedPause { unconfirmed_hosts });

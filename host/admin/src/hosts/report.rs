@@ -2,8 +2,9 @@
 //! hosts read it to show the status of all hosts.
 //!
 //! Hosts of different versions read each other's reports during an upgrade. So every field is
-//! optional, unknown ones are ignored, and a field must never change its type. An idle host's
-//! report must not change, because the store would write it again every second.
+//! optional, unknown ones are ignored, and a field must never change its type. Don't add a field
+//! that changes while the host is idle, such as its uptime. The store would then have to write the
+//! whole report again with each heartbeat.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -79,8 +80,8 @@ pub struct SubscriptionReport {
     pub messages_per_second: f64,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) in_flight: usize,
-    /// Whether its messages have recently waited because of a concurrency limit, while processors
-    /// were idle.
+    /// Whether its messages have recently waited because of a concurrency limit, although the host
+    /// had idle CPUs.
     #[serde(skip_serializing_if = "is_default")]
     pub needs_more_concurrency: bool,
     #[serde(skip_serializing_if = "is_default")]
@@ -119,8 +120,8 @@ pub struct HandlerReport {
     /// The canary that the host runs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub canary: Option<CanaryStatus>,
-    /// Why the canary was rolled back, if that is the latest change. It isn't sent, because every
-    /// host reads it from the store.
+    /// Why the canary was rolled back, if that rollback is the latest entry in the handler's
+    /// history. Heartbeats omit this field, because every host reads the history from the store.
     #[serde(skip)]
     pub canary_error: Option<String>,
 }

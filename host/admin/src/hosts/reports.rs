@@ -35,8 +35,8 @@ pub struct Reports {
     others: Vec<(Option<HostReport>, Duration)>,
     /// Why the store can't be used. There are no other reports then.
     pub(crate) store_problem: Option<String>,
-    /// Whether the store has failed a moment ago. Other hosts then look dead until their next
-    /// heartbeat.
+    /// Whether the store was unavailable a moment ago. The other hosts may not have been able to
+    /// write their heartbeats then, so a running host can look silent until its next heartbeat.
     pub had_outage: bool,
 }
 
@@ -48,8 +48,9 @@ impl Reports {
     }
 
     /// For a host that shares its store. Awaits `request`, which reads the other hosts' heartbeats.
-    /// Skips it if there is a `store_error`, which means that this host's own last heartbeat has
-    /// failed. Without a `request`, there are no other reports.
+    ///
+    /// The result has only this host's report if `request` is `None`, or if there is a
+    /// `store_error`. That error comes from this host's own last heartbeat.
     pub async fn collect(
         own: impl FnOnce() -> HostReport,
         store_error: Option<StoreError>,
@@ -88,8 +89,8 @@ impl Reports {
         [&self.own].into_iter().chain(others.flat_map(|(report, _)| report)).collect()
     }
 
-    /// The name of a living host that has this tenant in its configuration. An older host doesn't
-    /// report its tenants, so it may have any.
+    /// The name of a living host that has this tenant in its configuration. A host with an older
+    /// version of Pumphouse doesn't report its tenants, so it counts as having every tenant.
     #[must_use]
     pub fn host_with_tenant(&self, tenant: &str) -> Option<&str> {
         let has_tenant =
@@ -109,7 +110,8 @@ impl Reports {
         is_readable && self.store_problem.is_none()
     }
 
-    /// The last reports of the hosts that have become silent, unless they have started again.
+    /// The last reports of the silent hosts. Omits a host if a living host has the same name, which
+    /// means that it was restarted.
     pub(crate) fn silent(&self) -> Vec<&HostReport> {
         let living = self.living();
         let others = self.others.iter().flat_map(|(report, _)| report);

@@ -85,8 +85,8 @@ impl HostRollout {
         let has_version = desired.active.as_ref().is_some_and(|it| it.short() == report.digest);
         let wanted_canary = desired.canary.as_ref().map(|_| desired.number);
         let has_right_canary = report.canary.as_ref().map(|canary| canary.number) == wanted_canary;
-        // The right digest isn't enough. If a rollback quickly follows a deployment, a host may
-        // still run the old version while it is loading the bad one.
+        // The right digest isn't enough. Suppose that version B replaces A, and is quickly rolled
+        // back. A host that is still loading B reports A's digest, but may be about to switch to B.
         let has_finished = report.finished_change == desired.number;
 
         let state = if has_version && has_right_canary && has_finished {

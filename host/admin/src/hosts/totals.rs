@@ -27,8 +27,9 @@ pub(crate) fn subscriptions(
         let mut total =
             subscription(name, &reports, depths.get(name).copied(), concurrency.get(name))?;
         if !all.is_store_shared {
-            // With a single host, use the exact counts of each handler. `bindings()` derives a lone
-            // handler's counts from the subscription's, because heartbeats omit them.
+            // If a subscription has only one handler, heartbeats omit that handler's counts, and
+            // `total` has the subscription's counts in their place. A single host's report never
+            // goes through a heartbeat, so use its real counts.
             total.bindings.clone_from(&reports.first()?.bindings);
         }
         Some(total)
@@ -54,8 +55,9 @@ fn subscription(
     let waiting = depth.map(|all| all.saturating_sub(in_flight as u64));
     let ages = reports.iter().filter_map(|it| it.oldest_in_progress_seconds);
 
-    // If a new configuration gives the subscription several handlers, some hosts may still have
-    // one. Show `TENANT/*` as soon as any host reports it.
+    // A subscription with several handlers reports `TENANT/*` as its handler. While a new
+    // configuration rolls out, some hosts may still report a single handler. Show `TENANT/*` as
+    // soon as any host reports it.
     let with_list = reports.iter().find(|it| is_all_handlers(&it.handler));
 
     Some(Subscription {
@@ -99,8 +101,8 @@ fn rank(report: &SubscriptionReport) -> u8 {
     }
 }
 
-/// A handler of this host, with the problems and errors of all hosts. Its canary is the latest one
-/// that any of them runs, with the counts of all.
+/// A handler of this host, with the problems and errors of all hosts. If the hosts run different
+/// canaries, the result has the newest one, with its counts added up over all hosts.
 pub(crate) fn handler(status: HandlerStatus, hosts: &[&HostReport]) -> Handler {
     let name = &status.name;
     let reports = || hosts.iter().filter_map(|host| host.handlers.get(name));
@@ -122,7 +124,8 @@ pub(crate) fn handler(status: HandlerStatus, hosts: &[&HostReport]) -> Handler {
     }
 }
 
-/// Adds up the counts of one canary. A host that lags may still report an earlier one.
+/// Adds up the hosts' counts for the canary that has this number in the handler's history. Ignores
+/// a host that still reports an earlier canary.
 pub(super) fn canary_counts(handler: &str, number: u64, hosts: &[&HostReport]) -> CanaryCounts {
     let mut total = CanaryCounts::default();
     for canary in canaries(handler, hosts).filter(|canary| canary.number == number) {

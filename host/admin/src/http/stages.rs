@@ -39,11 +39,12 @@ impl Stage {
             // Tokio may accept 128 connections in a row before it runs any of them. A lower limit
             // could evict a connection before its request has been read.
             Self::Request => 256,
-            // Each may use 4 MiB for a message.
+            // Each connection may use 4 MiB for a message.
             Self::Handling => 128,
-            // Each may use 2 MiB for buffers. One tenant can have only a few.
+            // Each connection may use 2 MiB for buffers. A tenant can have only a few deployments
+            // in progress, so it can't fill this stage.
             Self::Deployment => 64,
-            // Each may use many MiB for a response.
+            // Each connection may use many MiB for a response.
             Self::Response => 32,
         }
     }
@@ -84,15 +85,17 @@ fn find_excess(all: &[TrackedConnection], stage: Stage) -> Option<usize> {
     all.iter().position(|it| it.stage == stage && counts.get(&it.client) == most)
 }
 
-/// Whether a client may have another body of this size in memory. Including that body, a client may
-/// hold at most as much memory as then remains free for others.
+/// Whether a client may have another body of this size in memory. A client must leave at least as
+/// much memory free as it holds. For example, a client that is alone may hold 32 of the 64 MiB. If
+/// others hold 32 MiB, it may hold 16.
 fn has_room(all: &[TrackedConnection], client: &Client, bytes: usize) -> bool {
     let total: usize = all.iter().map(|it| it.body_bytes).sum();
     let own: usize = all.iter().filter(|it| it.client == *client).map(|it| it.body_bytes).sum();
 
-    // A client's only large body may break that rule, or the largest messages could never be read.
-    // A tenant gets this exception while less than half of the memory is in use. The operator
-    // always gets it, so that tenants can't block the metrics.
+    // A client that holds no memory yet may have one body of any size. Otherwise, the largest
+    // messages could never be read. A tenant gets this exception only while less than half of the
+    // memory is in use. The operator always gets it, so that tenants can't keep the operator from
+    // reading a large `/metrics` response.
     let may_exceed = own == 0 && (total < MAX_BODY_MEMORY / 2 || *client == Client::Operator);
     may_exceed || own + bytes <= MAX_BODY_MEMORY.saturating_sub(total + bytes)
 }
@@ -112,7 +115,8 @@ impl StageTracker {
         tracker
     }
 
-    /// Moves to another stage. If that is full, closes another connection.
+    /// Moves this connection to `stage`. If that stage is full, an older connection in it is
+    /// closed.
     pub(crate) fn enter(&self, stage: Stage) {
         let mut all = self.stages.0.lock();
         let earlier = all.iter().position(|it| self.tracks(it)).map(|index| all.remove(index));
@@ -198,6 +202,7 @@ mod tests {
         };
         let tenant = |name: &str| Client::Tenant(name.to_owned());
 
+        // A tenant may hold 32 MiB, which is eight bodies of 4 MiB, or else one body of any size.
         for (mib, expected) in [(4, 8), (100, 1)] {
             let greedy = Vec::from_iter((0..20).map_while(|_| open(tenant("acme"), mib << 20)));
             assert_eq!(greedy.len(), expected);

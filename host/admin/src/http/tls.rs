@@ -57,8 +57,9 @@ impl Tls {
     }
 
     /// Performs the TLS handshake, or accepts plain HTTP from a client on the same machine. Such a
-    /// client connects by an address that the certificate rarely covers, and its data never crosses
-    /// a network. Plain HTTP from another machine gets an error.
+    /// client often couldn't use TLS, because certificates rarely cover addresses such as
+    /// 127.0.0.1. It doesn't need TLS either, because its data never crosses a network. Plain HTTP
+    /// from another machine gets an error.
     pub(crate) async fn accept(&self, mut stream: TcpStream) -> io::Result<Stream> {
         let mut first = [0];
         stream.peek(&mut first).await?;

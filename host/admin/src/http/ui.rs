@@ -39,8 +39,8 @@ pub(crate) fn router() -> Router {
     Router::new().route("/", get(get_page)).route("/ui/{*name}", get(get_file))
 }
 
-/// Whether this path needs no token. Browsers request icons that the page doesn't name, and those
-/// requests must not appear in the audit log as refusals.
+/// Whether this path needs no token. That includes the icons that browsers request automatically.
+/// If those needed a token, each visit would add refused requests to the audit log.
 pub(crate) fn is_public(path: &str) -> bool {
     let prefixes = ["/ui/", "/favicon.ico", "/apple-touch-icon"];
     path == "/" || prefixes.iter().any(|prefix| path.starts_with(prefix))
@@ -63,7 +63,8 @@ fn respond(name: &str, request: &HeaderMap) -> ApiResult {
         ApiError(StatusCode::NOT_FOUND, "the web UI has no such file; reload the page".into())
     })?;
 
-    // Browsers must ask each time, or they would mix the files of two versions after an upgrade.
+    // Browsers must revalidate a cached file each time, or they would mix the files of two versions
+    // after an upgrade.
     let caching = [
         (header::CACHE_CONTROL, "no-cache"),
         (header::ETAG, file.etag),
@@ -81,8 +82,8 @@ fn respond(name: &str, request: &HeaderMap) -> ApiResult {
     Ok((caching, encoding, [(header::CONTENT_TYPE, media_type(name))], body).into_response())
 }
 
-/// Whether the client lists `gzip` without a weight. This doesn't parse weights, and `gzip;q=0`
-/// forbids gzip, so a client that sends any weight gets the plain file.
+/// Whether `Accept-Encoding` lists plain `gzip`. An entry with a weight, such as `gzip;q=0.5`,
+/// doesn't count, because we don't parse weights and `q=0` would forbid gzip.
 fn accepts_gzip(request: &HeaderMap) -> bool {
     list_items(request, header::ACCEPT_ENCODING).any(|encoding| encoding == "gzip")
 }

@@ -1,4 +1,5 @@
-//! The requests of each handler that were denied, or that their servers failed.
+//! Each handler's outgoing requests that have failed, either because the handler lacks a grant or
+//! because of the server that it called.
 
 use pumphouse_contract::activity::{self, MAX_FAILED_REQUESTS};
 use serde::{Deserialize, Serialize};

@@ -1,5 +1,5 @@
-//! Bodies of requests and responses. The server and the commands use the same types, so the
-//! compiler notices if they disagree about a field.
+//! Bodies of requests and responses. The server and the command-line client use the same types, so
+//! the compiler notices if they disagree about a field.
 
 #![expect(
     missing_docs,

@@ -21,8 +21,9 @@ pub trait Deployments: Send + Sync {
     /// A handler's recent changes.
     fn history<'a>(&'a self, handler: &'a str) -> DeploymentResult<'a, History>;
 
-    /// Receives a component and checks it. Then makes it the active version for all hosts, or their
-    /// canary. Without `force`, refuses a version that was rolled back.
+    /// Receives a component and checks it. Then makes it the active version on all hosts. With
+    /// `canary`, it becomes a canary instead: a version on trial, which gets only a share of the
+    /// messages. Without `force`, refuses a version that was rolled back.
     fn deploy<'a>(
         &'a self,
         handler: &'a str,
@@ -32,8 +33,9 @@ pub trait Deployments: Send + Sync {
         author: Author,
     ) -> DeploymentResult<'a, HistoryEntry>;
 
-    /// Activates a version from the history, with the settings that it last had. The default is the
-    /// previous one. With `expected_number`, fails unless the latest entry has that number.
+    /// Activates a version from the history, with the settings that it last had. Without `version`,
+    /// it activates the previous one. With `expected_number`, it fails unless the history's latest
+    /// entry has that number.
     fn roll_back<'a>(
         &'a self,
         handler: &'a str,
@@ -75,14 +77,15 @@ pub enum DeploymentError {
     )]
     HasFile,
     /// The handler has a database and publishes, but the named subscription has no `deduplicate`.
-    /// If the canary committed and then failed to publish, its messages would be lost, because only
-    /// the records of `deduplicate` (the *marks*) keep them.
+    /// The host publishes a handler's outgoing messages after the commit, and saves them in between
+    /// only with `deduplicate`. So they would be lost if the canary committed, and the publishing
+    /// then kept failing.
     #[error(
         "a canary with a database could lose messages that it publishes; deploy without --canary, or let the operator set `deduplicate` for subscription {0}"
     )]
     CanaryWithoutMarks(String),
-    /// The handler has manual transactions. A failed canary's commits would stay, and the active
-    /// version would then repeat that work for the same message.
+    /// The handler commits its own transactions. A failed canary's commits would stay, and the
+    /// active version would then repeat that work for the same message.
     #[error(
         "a failed canary's commits would stay, because the handler has manual transactions; deploy without --canary"
     )]
@@ -100,8 +103,8 @@ pub enum DeploymentError {
     /// component".
     #[error("the version was refused, and nothing has changed: the component {0}")]
     Refused(String),
-    /// The version in use starts, but wouldn't with the new settings. The text is the rest of a
-    /// sentence that starts with "the component".
+    /// The active version starts with the current settings, but not with the new ones. The text is
+    /// the rest of a sentence that starts with "the component".
     #[error(
         "nothing has changed (--force overrides this), because after the change the component {0}"
     )]

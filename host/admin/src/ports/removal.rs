@@ -9,8 +9,8 @@ pub type RemovalResult<'a> = BoxFuture<'a, Result<(), RemovalError>>;
 /// cancellation. `caller` is for the audit log.
 pub trait TenantLifecycle: Send + Sync {
     /// Whether the tenant is *suspended*: the store has tokens or data of a removed tenant with the
-    /// same name. The operator must then restore or erase them, because the name may now belong to
-    /// another team.
+    /// same name. The name may now belong to another team, which must not get that data. So the
+    /// operator must choose to restore or erase it.
     fn is_suspended(&self, tenant: &str) -> bool;
 
     /// Ends a tenant's suspension, if it has one.
@@ -36,8 +36,8 @@ pub enum RemovalError {
     /// The host with this name still has the tenant in its configuration.
     #[error("host {0} still has the tenant; remove it from the configuration of every host first")]
     StillConfigured(String),
-    /// The other hosts' configurations are unknown, because the store is unavailable or was so a
-    /// moment ago.
+    /// The other hosts' configurations are unknown, because the store is unavailable or has only
+    /// just recovered.
     #[error(
         "can't tell whether another host still has the tenant; try again when the store has worked for ten seconds"
     )]

@@ -51,7 +51,7 @@ pub enum TestMessageError {
         "the header {0:?} is the deduplication key, so a real message with its value would be skipped; remove it"
     )]
     DeduplicationKey(String),
-    /// The tenant has reached this limit.
+    /// The tenant has already sent this many test messages in the last minute, which is the limit.
     #[error("the tenant has sent {0} test messages in the last minute; try again later")]
     TooFrequent(usize),
     /// The broker refused the message, or is unavailable.

@@ -22,8 +22,8 @@ pub struct Upload {
     body: Body,
     hasher: Hasher,
     step_bytes: usize,
-    /// The time used for the current step. It counts only the waits for the client, so that a slow
-    /// disk on the host doesn't fail the upload.
+    /// The time that the client has taken so far for the current `STEP_BYTES`. It counts only the
+    /// waits for the client, so that a slow disk on the host doesn't fail the upload.
     step_time: Duration,
 }
 

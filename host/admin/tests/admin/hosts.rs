@@ -131,7 +131,8 @@ async fn a_subscription_needs_more_concurrency_if_one_host_says_so_and_messages_
         status_with([limited]).await["subscriptions"][0]["needs_more_concurrency"].take()
     };
 
-    // The source has 12 messages, and 2 are in flight on this host.
+    // The source has 12 messages, and 2 are in flight on host `a`. With 9 more in flight on `b`,
+    // one message waits. With 10, none does.
     assert_eq!(hint(9).await, true);
     assert_eq!(hint(10).await, Value::Null);
 }
@@ -143,6 +144,7 @@ async fn rates_add_up_and_a_shared_source_has_its_last_measured_depth() {
     let hosts = FakeHosts { others: Some(vec![faster, older]), ..FakeHosts::default() };
 
     let orders = &get_status(hosts, "").await["subscriptions"][0];
+    // Host `a` reports 0.1 messages per second, and `b` reports 0.2.
     assert_eq!(orders["messages_per_second"], 0.3);
     // Without `waiting=true`, the depth is `FakeHost`'s last measurement, 9. Hosts `a` and `b` have
     // 2 messages in flight each.
@@ -181,6 +183,7 @@ async fn embedded_sources_add_up() {
     let hosts = FakeHosts { others: Some(vec![b]), embedded_depths, error: None };
 
     let status = get_status(hosts, "waiting=true").await;
+    // The queues of both hosts, less the 2 messages that each host has in flight.
     assert_eq!(status["subscriptions"][0]["waiting"], 100 + 12 - 4);
 }
 

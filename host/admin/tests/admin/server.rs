@@ -222,7 +222,8 @@ async fn a_request_is_refused_without_waiting_for_its_body() {
     assert_eq!(with_stopped_clock(admin.send(head.as_bytes())).await.status, 405);
 }
 
-/// More clients than the listener allows send only part of a request, or don't read the response.
+/// Opens more connections than the listener allows. Each sends only part of a request, or doesn't
+/// read its response.
 #[tokio::test]
 async fn slow_clients_do_not_delay_health_checks() {
     let admin = Admin::with_metrics(Arc::new(|| "x".repeat(8 << 20))).await;
@@ -240,8 +241,9 @@ async fn slow_clients_do_not_delay_health_checks() {
                 stream.write_all(request.as_bytes()).await.unwrap();
                 slow.push(stream);
             }
-            // Unread metrics use up the operator's memory for large responses, so another request
-            // for `/metrics` would be refused. Ask for the small `/status` then.
+            // In the last case, the slow clients never read their large responses. Those use up the
+            // memory that the listener allows for the operator's token, so another request for
+            // `/metrics` would be refused. Ask for the small `/status` instead.
             let other = if request.starts_with("GET /metrics") { "/status" } else { "/metrics" };
             for path in ["/healthz", "/readyz", other] {
                 assert_eq!(admin.get(path).await.status, 200, "{path} during {request:?}");
@@ -284,8 +286,8 @@ async fn a_flood_of_wrong_tokens_neither_ends_nor_delays_the_requests_of_others(
 
     with_stopped_clock(async {
         assert_eq!(admin.send(with_token("ph_right").as_bytes()).await.status, 200);
-        // After this time, an unknown token makes the host read the tokens again. The fake store
-        // never answers that, so such requests pile up.
+        // Let the host's cache of tokens age, so that an unknown token makes the host ask the store
+        // again. The fake store answers only once, so the requests with unknown tokens pile up.
         tokio::time::advance(Duration::from_millis(100)).await;
 
         let mut open = admin.connect().await;

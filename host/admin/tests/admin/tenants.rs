@@ -47,7 +47,7 @@ async fn a_handler_shows_its_limits_grants_and_usage() {
         "usage": usage_json(),
     });
     assert_eq!(admin.get_json("/v1/handlers/t0000/b").await, (200, expected));
-    // A handler that was removed from the configuration.
+    // `FakeHost` has no limits or grants for `c`, as if a reload had just removed it.
     let (_, removed) = admin.get_json("/v1/handlers/t0000/c").await;
     assert_eq!((&removed["instances"], &removed["grants"]), (&Value::Null, &json!([])));
     assert_eq!(admin.get_json("/v1/handlers/t0000/d").await.0, 404);

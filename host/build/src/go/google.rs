@@ -12,16 +12,16 @@ use super::toolchain::{Changes, GOOGLE_PACKAGE, SDK_PACKAGE, Toolchain};
 const FRAMEWORK_PACKAGE: &str = "github.com/GoogleCloudPlatform/functions-framework-go/functions";
 const METADATA_PACKAGE: &str = "cloud.google.com/go/functions/metadata";
 
-/// The folder of the generated program. It exists only in Go's overlay, which places it inside the
-/// function's folder. From there, Go lets the program import the function's package even if that
-/// package is internal.
+/// The folder of the generated program. It isn't on the disk: Go's flag `-overlay` makes it appear
+/// inside the function's folder. It must be there, or the program couldn't import a function whose
+/// package is below an `internal` folder.
 const PROGRAM_FOLDER: &str = "pumphouse-main";
 
 /// A Cloud Run function. Its package is directly in the project's folder.
 pub(super) struct Function<'a> {
     package: &'a Package,
-    /// The function's name. Empty if the user has named none, which selects the only function that
-    /// the package registers with Google's framework.
+    /// The function's name. Empty if the user has named none. The program then calls the only
+    /// function that the package registers with Google's framework.
     name: &'a str,
 }
 
@@ -69,9 +69,9 @@ impl<'a> Function<'a> {
             changes.insert(folder.join("functions.go"), read("functions/functions.go")?);
         }
 
-        // To report where a panic happened, our SDK looks for the project's code in the SDK's
-        // parent folder. Here, the SDK is in the standard library instead, so give it the project's
-        // path.
+        // To report where a panic happened, our SDK looks for the project's files in the stack
+        // trace. It assumes that they are in its own parent folder. But this build puts the SDK
+        // into Go's standard library, so patch the SDK to use the project's path.
         let errors = go.package_folder(SDK_PACKAGE).join("errors.go");
         let project = format!("`{}`", package.import_path);
         let text = fs::read_to_string(&errors)?.replace("path.Dir(library)", &project);

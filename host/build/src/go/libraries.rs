@@ -21,8 +21,8 @@ struct AdaptedPackage {
     patches: Vec<Patch>,
 }
 
-/// Adds the text `insert` behind the text `after`, in each line that has `after` and isn't a
-/// comment. A patch adds no lines, so the line numbers in stack traces stay correct.
+/// In each line that contains the text `after` and isn't a comment, adds `insert` directly behind
+/// that text. A patch adds no lines, so the line numbers in stack traces stay correct.
 struct Patch {
     after: String,
     insert: String,
@@ -47,12 +47,12 @@ impl Libraries {
     }
 
     /// Returns the patched files, and a note if a version is newer than the tested one. Fails if a
-    /// needed patch doesn't fit.
+    /// needed patch matches no line.
     pub(super) fn patch(&self, packages: &[Package]) -> Result<(Changes, Option<String>)> {
         let mut changes = Changes::new();
         let (mut problems, mut untested) = (Vec::new(), Vec::new());
         for AdaptedPackage { path, tested, patches, .. } in &self.0 {
-            // Go itself explains a package that it can't find or download.
+            // Skip a package that Go can't find or download. `go build` reports that later.
             let package = packages.iter().find(|it| it.import_path == *path && it.dir.is_some());
             let Some(package) = package else { continue };
             let version = &package.module.version;

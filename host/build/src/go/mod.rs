@@ -58,8 +58,9 @@ pub(crate) fn build(project: &Project) -> Result<Built> {
     let packages = list(&go, &["-deps"])?;
     let libraries = Libraries::parse(GO_LIBRARIES)?;
     let tags = tags_flag(&go, &libraries, &packages)?;
-    // Each build uses a new temporary folder. Without `-trimpath`, that folder's path would make
-    // Go's cache miss, and would make each component different.
+    // Each build uses a new temporary folder. Without `-trimpath`, that folder's path would end up
+    // in the compiled code. Go could then never reuse its cache, and each build would give a
+    // different component.
     go.flags.extend(["-trimpath".to_owned(), tags]);
 
     let (mut changes, note) = libraries.patch(&packages)?;
@@ -115,7 +116,8 @@ fn lambda_entry(go: &Toolchain, packages: &[Package]) -> io::Result<String> {
     Ok(with_own_sdk(text.replace(TRIGGER_PLACEHOLDER, trigger), packages))
 }
 
-/// The `lambda_trigger` that a program needs, if its code names only one of the two events.
+/// Guesses which `lambda_trigger` a function needs, from the event type that its code mentions.
+/// `None` if the code mentions both `SQSEvent` and `SNSEvent`, or neither.
 fn expected_trigger(sources: &str) -> Option<&'static str> {
     match (sources.contains("events.SQSEvent"), sources.contains("events.SNSEvent")) {
         (true, false) => Some("sqs"),

@@ -14,7 +14,8 @@ use crate::tool;
 
 const FIELDS: &str = "-json=ImportPath,Name,Dir,Module,GoFiles,CgoFiles,Imports,Deps,Error";
 
-/// The most packages that an error names as the causes of one import's failure.
+/// If an import fails because of packages that it depends on, the error names at most this many of
+/// them.
 const MAX_CAUSES: usize = 3;
 
 pub(super) const BROKER_ADVICE: &str = "instead of a client for Kafka, AMQP or SQS, receive \
@@ -99,7 +100,8 @@ pub(super) fn has_package(packages: &[Package], path: &str) -> bool {
 }
 
 /// Changes the text of a Go file to import the project's copy of our SDK, if the project has one.
-/// If the program had both that copy and the built-in one, they would export the same functions.
+/// Otherwise, the program would contain both that copy and the one that we add to Go's standard
+/// library, and their WebAssembly exports would collide.
 pub(super) fn with_own_sdk(text: String, packages: &[Package]) -> String {
     match packages.iter().find(|package| package.is_sdk()) {
         Some(sdk) => text.replace(SDK_PACKAGE, &sdk.import_path),
@@ -149,8 +151,8 @@ fn choose_main<'a>(mains: &[&'a Path], entry: Option<&str>) -> Result<&'a Path> 
     }
 }
 
-/// Names the project's imports that don't compile. Go's own errors only name packages deep inside
-/// them, and don't mention cgo.
+/// Names the project's imports that don't compile. Go's own errors name only the failing package,
+/// which is often an indirect dependency that the user doesn't know. They also don't mention cgo.
 ///
 /// `compiled` comes from `go list -export`, and `with_cgo` from a `go list` that allows cgo.
 pub(super) fn explain(compiled: &[Package], with_cgo: &[Package]) -> Option<anyhow::Error> {

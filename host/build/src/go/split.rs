@@ -4,8 +4,9 @@
 //! function has about 2 MB of code. Compiling it would exceed the memory limit of the host's
 //! compiler.
 //!
-//! Go must be able to resume a function after each call. So a function is a flat list of
-//! *segments*, and its parameter, the *program counter*, selects one:
+//! WebAssembly can't switch stacks. To pause a goroutine, Go returns from all its functions, and
+//! later enters them again where they stopped. So a function is a flat list of *segments*, and its
+//! parameter, the *program counter*, selects one:
 //!
 //! ```text
 //! prologue
@@ -18,8 +19,9 @@
 //! end unreachable end …         tail
 //! ```
 //!
-//! A segment jumps by setting the program counter and repeating the loop. So consecutive segments
-//! can move to a new function, a *part*, which takes all locals and returns them.
+//! A segment jumps by setting the program counter and repeating the loop. Segments never branch to
+//! each other directly, so a run of consecutive segments can move to a new function, a *part*. A
+//! part takes all local variables as parameters, and returns their new values.
 
 use anyhow::{Context, Result, bail, ensure};
 use wasm_encoder::{BlockType, CodeSection, Encode, Function, Module, RawSection, ValType};

@@ -1,6 +1,6 @@
 //! Runs Go with some files replaced by ours, without changing Go's installation, its module cache
-//! or the project. The replacements live in a temporary folder, in trees of links to the real
-//! files.
+//! or the project. To replace a file, we build a temporary copy of its directory tree, in which
+//! everything else is a symbolic link to the original.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::symlink;
@@ -16,8 +16,8 @@ use crate::guests::{GO_CLOUD_RUN, GO_LAMBDA, GO_PLATFORM, GO_SDK};
 use crate::tool;
 
 /// Edits to Go's standard library that our files in `guests/go/platform` rely on. Each has the
-/// file, the text to find, and its replacement. The field `owner` records which message a goroutine
-/// or a timer works for.
+/// file, the text to find, and its replacement. The patches add the field `owner`, which records
+/// which message a goroutine or a timer works for.
 const PATCHES: [(&str, &str, &str); 8] = [
     ("runtime/runtime2.go", "\tparentGoid ", "\towner uint64\n\tparentGoid "),
     ("runtime/proc.go", "newg.parentGoid = ", "newg.owner = callergp.owner; newg.parentGoid = "),
@@ -30,7 +30,8 @@ const PATCHES: [(&str, &str, &str); 8] = [
 ];
 
 /// The paths under which we add our packages to the standard library. Go initializes packages in
-/// the order of their paths, so the `0` makes ours come first.
+/// the order of their paths, so the `0` makes ours come first. They can then set environment
+/// variables before other packages read them.
 pub(super) const GOOGLE_PACKAGE: &str = "0pumphouse/google";
 pub(super) const LAMBDA_PACKAGE: &str = "0pumphouse/lambda";
 pub(super) const SDK_PACKAGE: &str = "0pumphouse/sdk";

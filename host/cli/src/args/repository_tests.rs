@@ -90,8 +90,8 @@ fn the_release_workflow_accepts_only_the_tag_of_this_version() {
 
 struct Found {
     arguments: String,
-    /// Whether the command is quoted in prose or in a string. There, it may lack its required
-    /// arguments.
+    /// Whether the command is quoted in prose or in a string. Such a mention may give only the
+    /// command's name, without its required arguments.
     is_in_sentence: bool,
 }
 
@@ -196,7 +196,7 @@ fn find_in_javascript(line: &str) -> Option<Found> {
 }
 
 /// Finds the arguments that Dockerfiles, Compose files and Kubernetes manifests pass to our image.
-/// Skips the arguments of another image if no blank line separates them from its `image` key.
+/// After an `image` key that names another image, it skips the arguments up to the next blank line.
 fn find_in_containers(text: &str) -> Vec<(usize, Found)> {
     let keys = "image|RUN|ENTRYPOINT|CMD|entrypoint|command|args|test";
     let setting = regex(&format!(r"(?m)^[^#\n]*?\b({keys}):?(\s+\[[^\]]*\]|(?:\n +- .*)+| .+)"));

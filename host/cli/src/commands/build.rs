@@ -93,7 +93,8 @@ fn size_warning(output: &Output) -> Option<String> {
 }
 
 /// A warning if the project has a `.env` file, which the component won't include. A handler that
-/// misses a variable may silently use a default, and acknowledge messages without doing its work.
+/// lacks one of those variables may silently use a default, and acknowledge messages without doing
+/// its work.
 fn env_file_warning(project: &Path) -> Option<&'static str> {
     project.join(".env").is_file().then_some(
         "warning: the component doesn't include .env; give the handler its values as settings and \

@@ -44,7 +44,8 @@ async fn run_until_stopped(
     watcher: ConfigWatcher,
     traces: &Traces,
 ) -> Result<Exit> {
-    // Listen for signals first, so that one during a slow start doesn't kill the process.
+    // Install the signal handlers first, so that a signal during a slow start doesn't kill the
+    // process.
     let mut stop = StopSignals::new()?;
     let hang_up = listen(SignalKind::hangup())?;
     log_warnings(&loaded);
@@ -87,7 +88,8 @@ async fn start(arguments: &Run, config: Config, traces: &Traces) -> Result<Host>
         builder = builder.databases(databases);
     }
     if let Some(url) = store_url {
-        // Opening the store creates its tables, and the builder's own check comes after that.
+        // Refuse a state folder that a newer version of Pumphouse wrote. The builder checks that
+        // too, but by then, opening the store would already have created tables in the database.
         refuse_newer_state(&state)?;
         builder = builder.store(store::open(&url).await?);
     }

@@ -20,7 +20,7 @@ use crate::output::table::{Column, table};
 use crate::remote::client::Client;
 use crate::remote::hosts::{self, LIMITS_NOTE};
 
-/// The condition of a handler that isn't ready.
+/// The value of `NotReady::condition` for a handler.
 const HAS_PROBLEM: &str = "problem";
 
 /// The fields that the status of a single subscription omits.
@@ -98,8 +98,9 @@ struct NotReady {
     problem: Option<String>,
 }
 
-/// Lists everything that makes `status --ready` fail. The host's own readiness ignores a broken
-/// subscription, handler or configuration file, but a deployment should wait for those too.
+/// Lists everything that makes `status --ready` fail. That is more than `/readyz` checks, which
+/// ignores a broken subscription, handler or configuration file. A script that waits for a
+/// deployment must notice those too.
 fn not_ready(readiness: Readiness, status: Status) -> Vec<NotReady> {
     let mut entries = Vec::new();
     let mut add = |name: &str, condition: &str, problem| {
@@ -207,8 +208,9 @@ fn is_undeployed(handler: &Handler, subscriptions: &[Subscription]) -> bool {
     let has_nothing =
         digest.is_empty() && component.is_empty() && compiling.is_none() && problem.is_none();
 
-    // A deployed handler looks the same until it is loaded, and loading may wait for its database.
-    // So decide only after its subscriptions have started.
+    // A deployed handler has these empty fields too until the host has loaded it, which may wait
+    // for the handler's database. So return false while one of its subscriptions is still starting
+    // or waiting.
     let uses_it = |it: &&Subscription| it.bindings.iter().any(|binding| binding.handler == *name);
     has_nothing && !subscriptions.iter().filter(uses_it).any(is_not_started)
 }
@@ -242,13 +244,15 @@ fn subscriptions(entries: &[Subscription], with_problems: bool) -> String {
     if !notes.is_empty() {
         table = format!("{table}\n\n{}", notes.join("\n"));
     }
-    // Some brokers never report their backlog. Explain that only for a healthy subscription: with
-    // an unhealthy one, its problem is the more likely cause.
+    // Some brokers never report how many messages wait, and a note says so. Add it only if a
+    // healthy subscription lacks that number. An unhealthy one more likely lacks it because of its
+    // problem.
     let is_unknown = entries.iter().any(|entry| entry.waiting.is_none() && entry.healthy);
     if is_unknown { format!("{table}\n{WAITING_UNKNOWN}") } else { table }
 }
 
-/// The subscription's row. Unless one handler gets all messages, indented rows split its counts.
+/// The subscription's row. If its messages don't all go to one handler, an indented row with each
+/// handler's counts follows.
 fn subscription_rows(subscription: &Subscription) -> Vec<Vec<String>> {
     const COLUMNS_BEFORE_COUNTS: usize = 6;
 
@@ -400,7 +404,8 @@ fn show_unread_queues(status: &Status) {
     );
 }
 
-/// Prints the entries that have a row, or nothing if none has. Cells without a column are omitted.
+/// Prints a table of the entries for which `row` returns cells, or nothing if there are no such
+/// entries. If a row has more cells than there are columns, the last ones are omitted.
 fn show_table<T>(columns: &[Column], entries: &[T], row: impl Fn(&T) -> Option<Vec<String>>) {
     let rows: Vec<_> = entries.iter().filter_map(row).collect();
     if !rows.is_empty() {

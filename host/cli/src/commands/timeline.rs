@@ -12,8 +12,9 @@ use crate::output::table::Column::{Left, Right};
 use crate::output::table::table;
 use crate::remote::client::{Client, encode};
 
-/// The subscriptions are read in several requests. If a new minute begins between two of them, the
-/// command reads everything again, up to this many attempts.
+/// A host with many subscriptions is read in several requests. If a new minute begins between two
+/// requests, their charts don't line up. So the command reads everything again, up to this many
+/// attempts.
 const MAX_ATTEMPTS: usize = 3;
 
 /// The lowest bar means that the minute had no outcomes.

@@ -53,14 +53,16 @@ impl Link {
         count(self.expires_in_seconds / 60, "minute")
     }
 
-    /// Starts the user's browser, unless a script reads the output. Returns whether it did.
+    /// Starts the user's browser, if the output goes to a terminal. Returns whether the browser was
+    /// started.
     pub(super) fn open(&self) -> bool {
         if !is_terminal() {
             return false;
         }
         let Some(program) = find_browser() else { return false };
-        // Give the browser a private file that redirects to the link. Other users can read a
-        // program's arguments, and could use the link first.
+        // Don't pass the link as an argument, because other users of this machine can read a
+        // program's arguments, and could sign in first. Pass a private file that redirects to the
+        // link.
         let Ok(file) = write_redirect(&self.url) else { return false };
 
         let mut browser = Command::new(program);

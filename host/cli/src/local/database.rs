@@ -99,8 +99,8 @@ fn explain(error: DatabaseUnavailable) -> anyhow::Error {
 }
 
 /// Stands in for the transaction if the command has no database. Refuses all statements, and
-/// remembers that there was one, so that the command can suggest `--database`. Without it, the
-/// sandbox would suggest `grants.database`, which `test` and `dev` never use.
+/// remembers that there was one, so that the command can suggest `--database`. Without this
+/// stand-in, the sandbox would suggest `grants.database`, which `test` and `dev` never use.
 #[derive(Default)]
 pub(super) struct MissingDatabase {
     was_used: AtomicBool,
@@ -145,8 +145,9 @@ impl Transaction for DryRun {
         Box::pin(async {
             match self.0.query(check).await {
                 Ok(_) => Ok(()),
-                // An earlier statement has failed. A real commit is safe then, because it is
-                // refused, and its error names that earlier failure.
+                // An earlier statement has failed, so PostgreSQL will never commit this
+                // transaction. That makes it safe to call the real `commit`, whose error names the
+                // earlier failure.
                 Err(error) if error.code == IN_FAILED_TRANSACTION => self.0.commit(messages).await,
                 Err(error) => Err(CommitError::Refused(error.to_string())),
             }

@@ -28,8 +28,8 @@ pub(crate) fn unconnected(handler: &HandlerConfig) -> Arc<NamedSinks> {
     Arc::new(handler.grants.publish.keys().map(sink).collect())
 }
 
-/// Opens all of the handler's destinations, so that a missing one shows before anything is
-/// committed. `config` is the file that has the handler.
+/// Opens all of the handler's destinations, so that a missing one is reported before the handler's
+/// transaction is committed. `config` is the configuration file that defines the handler.
 pub(crate) async fn connect(
     handler: &HandlerConfig,
     connections: &Connections,
@@ -84,7 +84,7 @@ impl EmbeddedQueue {
         let client = Client::find(&HostOptions::from_config(config))?;
         let queue = Self { client, name: endpoint.name.clone() };
 
-        // Peek at no messages, only to check that the host answers and has the queue.
+        // Ask for zero messages, only to check that the host answers and has the queue.
         queue.client.get::<MessageList>(&format!("{}?max=0", queue.path()))?;
         Ok(Arc::new(queue))
     }

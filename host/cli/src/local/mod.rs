@@ -132,9 +132,10 @@ impl LocalEffects {
             None => CallOutbox::for_any_destination(message.clone()),
             Some(destinations) if destinations.is_empty() => return None,
             Some(destinations) => {
-                // The idempotency keys of published messages derive from `identity`. With
-                // `--commit`, each call is new work, even for the same message. So it needs new
-                // keys, or the receivers would skip its messages as duplicates.
+                // Each outgoing message gets an idempotency key that derives from `identity`. A
+                // user who runs `--commit` twice with the same message wants its effects twice. So
+                // use the time then, or the receivers would skip the second run's outgoing messages
+                // as duplicates.
                 let identity = if self.commits {
                     format!("{:?}", SystemTime::now())
                 } else {
@@ -149,8 +150,9 @@ impl LocalEffects {
         Some(outbox)
     }
 
-    /// Says how the transaction ended. If the commit was interrupted, also turns the call's result
-    /// into a fault. A host would repeat such a call instead.
+    /// Says how the transaction ended. If a conflict or a failure of the database interrupted the
+    /// commit, also turns the call's result into a fault. A host would repeat such a call, but
+    /// local commands don't retry.
     fn report_end(&self, end: TransactionEnd, report: &mut BatchReport) -> TransactionStatus {
         let interruption = match end {
             TransactionEnd::Committed if self.commits => return TransactionStatus::Committed,

@@ -15,8 +15,9 @@ use pumphouse_sandbox::{
 use crate::exit::note;
 use crate::{brokers, host};
 
-/// The handler's name in all local commands. The cache of compiled components is separate for each
-/// tenant, so the commands need the same name to share it.
+/// The handler's name in all local commands. Its first part is the tenant. Each tenant has a
+/// separate cache of compiled components, so with one name, `invoke`, `test` and `dev` share a
+/// cache.
 pub(crate) const HANDLER: &str = "invoke/handler";
 
 /// Loads a component into a new sandbox, with the user's cache of compiled components.
@@ -64,7 +65,8 @@ pub(crate) fn sandbox_settings(host: Option<&Host>) -> SandboxSettings {
         google_iam: brokers::google_iam(),
         max_instances: 2,
         max_heavy_instances: 2,
-        // The user runs their own handler here, so a machine without seccomp is no reason to refuse.
+        // Confining a worker process needs seccomp. Without seccomp, run the handler in this
+        // process instead of failing, because it is the user's own code.
         workers: (isolation == Isolation::Process && has_seccomp()).then(host::worker_program),
         compile_worker: Some(worker),
         ..SandboxSettings::default()

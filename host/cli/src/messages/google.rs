@@ -1,7 +1,8 @@
 //! Reads the test events of Cloud Run functions for Pub/Sub.
 //!
-//! Ordinary bodies have fields such as `data` and `message` too. So a document counts as an event
-//! only if it names Pub/Sub as its type, or has no other fields than Google's.
+//! A user may pass a plain message body by mistake, and that can have fields such as `data` and
+//! `message` too. So a JSON document counts as an event only if it names Pub/Sub as its type, or if
+//! all its fields are ones that Google defines.
 
 use std::collections::BTreeMap;
 

@@ -54,7 +54,8 @@ impl SavedMessage {
         bail!("it comes from AWS, and this program was built without the feature `sqs`")
     }
 
-    /// The handler in a dead letter's `rejectedBy`: `tenant/name`.
+    /// The `tenant/name` of the handler that rejected this dead letter, from its header
+    /// `rejectedBy`.
     pub(crate) fn rejecting_handler(&self) -> Option<&str> {
         let (_subscription, rest) =
             self.message.headers.text(names::REJECTED_BY)?.split_once('/')?;
@@ -122,8 +123,8 @@ fn parse(mut bytes: &[u8]) -> Result<Vec<SavedMessage>> {
     }
 }
 
-/// Encodes a message for the admin API. Checks its size first, because the host closes the
-/// connection during a request that is too large, and the user wouldn't learn why.
+/// Encodes a message for the admin API. Checks the size first. If a request is too large, the host
+/// closes the connection while it is being sent, and the user wouldn't learn why.
 pub(crate) fn to_request(message: &Message) -> Result<JsonMessage> {
     let size = message_size(message);
     let max = Limits::DURABLE.message_bytes;

@@ -21,7 +21,8 @@ use crate::remote::target::{TOKEN_VARIABLE, Target, URL_VARIABLE};
 /// Maximum duration of a request. It is generous, because publishing waits until the message is on
 /// the host's disk.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// A peek returns up to 8 MiB of bodies, and JSON needs up to six bytes for each byte.
+/// Enough for `pumphouse peek`, which gets up to 8 MiB of message bodies. Escaping them for JSON
+/// can make them six times as large.
 const MAX_RESPONSE_BYTES: u64 = 128 << 20;
 /// A larger request body is sent only after the host has answered `100 Continue`. Otherwise, if the
 /// host refused the request without reading the body, sending would fail and hide the host's error.
@@ -51,8 +52,7 @@ impl Client {
             .timeout_await_100(Some(TIMEOUT))
             // Read the response of a failed request, because it contains the error.
             .http_status_as_error(false)
-            // Use a proxy only with HTTPS, because it could read the token of an unencrypted
-            // request.
+            // Use a proxy only with HTTPS, because with plain HTTP, the proxy could read the token.
             .proxy(if is_encrypted { Proxy::try_from_env() } else { None })
             .tls_config(if is_encrypted { tls_config() } else { TlsConfig::default() })
             .max_redirects(0)
@@ -81,7 +81,7 @@ impl Client {
         parse(&read(self.request(Method::GET, path, ())?)?)
     }
 
-    /// The status of the host that answers. It doesn't ask the store.
+    /// The status of only the host that answers, without the other hosts that share its store.
     pub(crate) fn local_status(&self) -> Result<Status> {
         self.get("/status?local=true")
     }

@@ -47,7 +47,8 @@ pub(crate) fn find_configured<'a>(config: &'a Config, wanted: &str) -> Result<&'
 }
 
 /// Reads the project's `pumphouse.toml`. `None` if the file is missing or has no handler, as is
-/// usual for a Lambda function. That is an error if `--handler` names one.
+/// usual for a Lambda function. In those cases, it fails instead if the user has named a handler
+/// with `--handler`.
 pub(crate) fn read_project_config(handler: Option<&str>) -> Result<Option<Config>> {
     let path = Path::new(CONFIG_FILE);
     let loaded = if path.exists() { Some(host::load(path)?) } else { None };

@@ -42,8 +42,9 @@ impl Target {
     pub(crate) fn find(options: &HostOptions) -> Result<Self> {
         let configured = || Self::from_config(&load_config(options.config.path())?);
         let mut target = match (&options.url, variable(URL_VARIABLE)) {
-            // `PUMPHOUSE_TOKEN` is meant for the host in `PUMPHOUSE_URL`. These two cases may name
-            // another host, so they return without that token.
+            // `PUMPHOUSE_TOKEN` is meant for the host in `PUMPHOUSE_URL`. In the next two cases,
+            // `--url` or `--config` may name another host, so they return early, without that
+            // token.
             (Some(url), Some(other)) if parse_url(&other).as_ref() != Ok(url) => {
                 return Self::at_url(url, options);
             }
@@ -105,10 +106,14 @@ impl Target {
         Ok(Self::choose(address, &resolved, linked.into_iter().chain(configured)))
     }
 
-    /// Takes the first token whose host is on this machine and listens on one of the `resolved`
-    /// addresses. Requests then go only to that host's address, because another user may listen on
-    /// the other addresses and get the token. Without such a token, requests go to `name` without
-    /// one.
+    /// Chooses the address and the token for the host `name`, which resolves to the addresses in
+    /// `resolved`. Each of `tokens` comes with the address on which its host listens. This takes
+    /// the first token whose host is on this machine, at one of the resolved addresses. If there is
+    /// no such token, requests go to `name` without a token.
+    ///
+    /// With a token, requests go to its host's exact address instead of `name`. For example,
+    /// `localhost` may resolve to both `127.0.0.1` and `::1`. Another user could listen on the
+    /// address that the host doesn't use, and would get the token.
     fn choose(
         name: &str,
         resolved: &[SocketAddr],
@@ -137,7 +142,8 @@ pub(crate) fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-/// If the file has errors, also says how to reach the host without it.
+/// Loads the configuration. If that fails, the error also says how to reach a host without the
+/// file.
 fn load_config(path: &Path) -> Result<Config, InvalidConfig> {
     let no_host = |problem: &str| {
         InvalidConfig(format!(
@@ -145,8 +151,8 @@ fn load_config(path: &Path) -> Result<Config, InvalidConfig> {
         ))
     };
     match host::load(path) {
-        // Such a file is valid, but describes no host. Using it would send a token to whichever
-        // program listens at the default address.
+        // A file with only `[build]` is valid, but describes no host. Using it would send a token
+        // to whichever program listens at the default address.
         Ok(_) if has_only_build_settings(path) => {
             Err(no_host(&format!("{} describes no host", path.display())))
         }
@@ -174,7 +180,8 @@ fn local_address(listen: SocketAddr) -> SocketAddr {
     }
 }
 
-/// An address is local if the system chooses it as the source for reaching it. Sends no packet.
+/// Whether the address belongs to this machine. Connecting a UDP socket sends no packet, but makes
+/// the system choose a source address. For one of its own addresses, it chooses that same address.
 fn is_this_machine(address: SocketAddr) -> bool {
     let source = || {
         let socket = UdpSocket::bind(if address.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" })?;

@@ -28,13 +28,15 @@ pub struct Table<'a> {
     /// Unknown keys that already have a more specific error.
     rejected_keys: RefCell<Vec<&'a str>>,
     children: RefCell<Vec<(&'static str, Rc<Self>)>>,
-    /// Whether the table exists only as the parent of other tables.
+    /// Whether the table exists only as the parent of other tables, as `[a]` does in a file that
+    /// has only `[a.b]`.
     is_implicit: Cell<bool>,
     /// The required keys that weren't reported as missing, because the whole table is missing or
     /// implicit. `require` reports them if the table turns out to be needed.
     excused_keys: RefCell<Vec<&'static str>>,
     unknown_key_hint: RefCell<Option<String>>,
-    /// If the file has a string in place of this table, the key whose value that string is.
+    /// Set if the file has the short form `"text"` instead of the table `{ key = "text" }`. It is
+    /// then the name of that key.
     string_key: Cell<Option<&'static str>>,
 }
 
@@ -89,8 +91,9 @@ impl<'a> Table<'a> {
         Some(path)
     }
 
-    /// If `key` is the table's only key, its required keys aren't reported as missing. So a file
-    /// can have `[a.b]` without the required keys of `[a]`. Call this before reading the table.
+    /// Lets the file have the subtable `key` without this table's required keys, as long as it sets
+    /// nothing else in this table. For example, `[kafka.connections.eu]` then works without the
+    /// required keys of `[kafka]`. Call this before reading the table.
     pub fn allow_only(&self, key: &str) {
         self.is_implicit.set(self.keys().eq([key]));
     }

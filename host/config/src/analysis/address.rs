@@ -3,7 +3,9 @@
 //! queues compare these addresses.
 //!
 //! A spelling has a name and a *scope*, such as a region and an account. Parts of the scope may be
-//! unknown. Connections with the same kind of broker and the same `identity` count as one *place*.
+//! unknown. Two connections are in the same *place* if a plain name means the same queue on both.
+//! They must reach the same broker, and have the same `identity`, such as an AWS region and
+//! profile.
 //!
 //! Within a place, two spellings with the same name are the same resource unless their scopes
 //! differ. In different places, they are the same only if their scopes are completely known and
@@ -72,8 +74,8 @@ impl<'a> Addresses<'a> {
         let resource = &endpoint.resource;
         let mut place = self.place(&endpoint.connection);
         let scope = complete(&resource.scope, self.scopes_in(place, resource));
-        // A complete scope identifies the resource in all places, so use the first place that has
-        // the resource.
+        // If the whole scope is known, connections in other places may name the same resource. They
+        // must all get the same address, so use the first of those places.
         if scope.iter().all(Option::is_some) {
             let is_same = |other: &Spelling<'_>| {
                 let connection = self.connections.get(other.place);
@@ -136,7 +138,8 @@ impl<'a> Addresses<'a> {
         self.connections.iter().position(is_same_place).unwrap_or(usize::MAX)
     }
 
-    /// The topic of a broker's subscription, if another source or reader in the file names both.
+    /// Finds the topic of a broker's subscription, such as a Pub/Sub subscription. That works only
+    /// if the file names the same subscription elsewhere, together with its topic.
     fn find_topic(&self, subscription: &Endpoint) -> Option<&'a Endpoint> {
         let is_same = |other: &Endpoint| {
             other.resource.name == subscription.resource.name
@@ -159,8 +162,10 @@ pub(super) fn topic_of(source: &SourceConfig) -> Option<&Endpoint> {
 
 /// Fills in the missing parts of a scope from the other spellings, if they agree.
 ///
-/// An ambiguous spelling counts as a separate resource. That may hide a loop of messages from the
-/// checks. The running host then slows the loop down and warns.
+/// If they don't agree, the scope stays incomplete, and its spelling counts as a separate resource.
+/// For example, the file may have a plain `orders`, and also the ARNs of `orders` in two accounts.
+/// The checks may then overlook a loop of messages. A running host slows such a loop down, and
+/// warns.
 fn complete(scope: &Scope, mut others: Vec<&Scope>) -> Vec<Option<String>> {
     others.retain(|other| is_compatible(scope, other));
     if !are_compatible(&others) {
@@ -171,8 +176,8 @@ fn complete(scope: &Scope, mut others: Vec<&Scope>) -> Vec<Option<String>> {
     (0..scope.len()).map(find).collect()
 }
 
-/// The name for an address. `scopes` are the scopes of all spellings of `name`. If they can all
-/// mean the same resource, the name is enough. Otherwise, the known parts of `scope` are put in
+/// The name for an address. `scopes` are the scopes of all spellings of `name`. If no two of them
+/// contradict each other, `name` is used alone. Otherwise, the known parts of `scope` are put in
 /// front, as in `eu:1:orders`.
 fn canonical_name(name: &str, scope: &Scope, scopes: &[&Scope]) -> String {
     if are_compatible(scopes) {

@@ -30,8 +30,8 @@ impl Config {
     }
 }
 
-/// How much longer than one call a message's lease must be because of `batch` (B-8). `None` if the
-/// subscription has no `batch`.
+/// The time that `batch` adds to a message's lease, for which the broker hides the message from
+/// other readers (B-8). `None` if the subscription has no `batch`.
 fn lease_for_batches(config: &Config, effective: EffectiveSubscription<'_>) -> Option<Duration> {
     let subscription = effective.subscription;
     let batch = subscription.batch?;
@@ -40,7 +40,8 @@ fn lease_for_batches(config: &Config, effective: EffectiveSubscription<'_>) -> O
     }
 
     // In the worst case, all batches fail, and each of their messages then gets a separate call.
-    // Only `calls` of those run concurrently, so the last message needs `rounds` more deadlines.
+    // For example, 40 messages with 4 concurrent calls then need 10 rounds, and each round may take
+    // the handler's whole deadline.
     let calls = max_calls(config, effective);
     let messages = subscription.concurrency.min(calls.saturating_mul(batch.size));
     let rounds = u32::try_from(messages.div_ceil(calls)).unwrap_or(u32::MAX);

@@ -28,9 +28,10 @@ impl Delta {
 /// The effects of a reload.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Changes {
-    /// The subscriptions. A subscription also restarts if one of these changed: a handler that it
-    /// calls, some of its tenant's limits, its broker's section, or the address of a destination. A
-    /// new component file isn't a change of the configuration.
+    /// The subscriptions. A subscription restarts if its own section changed. It also restarts
+    /// after a change of a handler that it calls, of its broker's section, of the address of a
+    /// destination, or of certain limits of its tenant (see `tenants`). A new component file isn't
+    /// a change of the configuration.
     pub subscriptions: Delta,
     /// The handlers, by full name.
     pub handlers: Delta,
@@ -71,13 +72,13 @@ impl Config {
         }
     }
 
-    /// The handlers that keep working after a reload, but may handle messages again that they had
-    /// already handled. Each pair has the old names of a subscription and of its handler.
+    /// The handlers for which a reload loses the records of handled messages, so that they may
+    /// repeat work. Each pair has the old names of a subscription and of its handler.
     ///
     /// Three things depend on those two names, so a rename loses them: the *marks* by which
     /// `deduplicate` recognizes handled messages, the record of which handlers are done with a
-    /// message, and the identities of published messages. Marks are also lost if their key changes,
-    /// or if they move into or out of the handler's database.
+    /// message, and the idempotency keys of published messages. Marks are also lost if
+    /// `deduplicate.key` changes, or if they move into or out of the handler's database.
     #[must_use]
     pub fn forgotten_handlers<'a>(old: &'a Self, new: &Self) -> Vec<(&'a str, &'a str)> {
         let mut forgotten = Vec::new();
@@ -160,8 +161,9 @@ fn index_handlers(config: &Config) -> BTreeMap<&String, impl PartialEq> {
 
 fn index_subscriptions(config: &Config) -> BTreeMap<&String, impl PartialEq> {
     // A subscription records its dead letters under the addresses of its destinations, so it must
-    // restart if an address changes. That can happen although its own section is unchanged: another
-    // subscription may start to use the same name in another region, account or project.
+    // restart if an address changes. That can happen although its own section is unchanged. An
+    // address includes the region, account or project only if the name alone is ambiguous, and a
+    // change to another subscription can make it ambiguous.
     let mut addresses = BTreeMap::<String, Vec<String>>::new();
     for (address, destination) in config.rejection_destinations() {
         for name in destination.subscriptions.into_keys() {
@@ -175,8 +177,8 @@ fn index_subscriptions(config: &Config) -> BTreeMap<&String, impl PartialEq> {
         .collect()
 }
 
-/// The values whose change restarts a handler. Of the tenant's concurrency limit, only its presence
-/// counts: its number can change without a restart.
+/// The values whose change restarts a handler. Adding or removing the tenant's concurrency limit is
+/// such a change, but changing its number isn't.
 fn handler_inputs(name: &str, config: &Config) -> Option<impl PartialEq> {
     let handler = config.handlers.get(name)?;
     let tenant = config.tenants.get(&handler.tenant)?;

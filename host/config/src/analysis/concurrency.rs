@@ -66,9 +66,10 @@ fn all_limits(
     let subscription = effective.subscription;
     let tenant_key = format!("{}.limits.concurrency", join("tenants", &subscription.tenant));
 
-    // A handler with a condition (`when`) gets only some messages. Those can wait for it while the
-    // other handlers carry on, so its limits don't count. They do count if it is the only handler,
-    // or if messages can't wait because the source can't extend their leases.
+    // A handler with a condition (`when`) gets only some messages. Those messages can wait for it
+    // while the other handlers carry on, so its limits don't slow down the whole subscription, and
+    // are ignored here. There are two exceptions: it is the only handler, or the source can't
+    // extend leases, so that messages can't wait.
     let all_apply =
         subscription.bindings.len() == 1 || !subscription.source.capabilities.extends_lease;
     let limiting = effective.bindings().filter(|(it, _)| all_apply || it.condition.is_empty());
@@ -95,8 +96,9 @@ fn all_limits(
     })
 }
 
-/// Warns about each limit that is below a `concurrency` in the file. A subscription that leaves
-/// `concurrency` at its default gets no warning, because nobody asked for that number.
+/// If the file sets the subscription's `concurrency`, warns about each limit that is lower. A
+/// subscription that leaves `concurrency` at its default gets no warning, because nobody asked for
+/// that number.
 pub(super) fn check(config: &Config, effective: EffectiveSubscription<'_>, report: &Report<'_>) {
     let (name, concurrency) = (&effective.subscription.name, effective.subscription.concurrency);
     let own_key = effective.subscription.key_path("concurrency");

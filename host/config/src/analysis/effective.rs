@@ -92,14 +92,15 @@ impl<'a> EffectiveSubscription<'a> {
         name.unwrap_or_else(|| "the queue of its redrive policy".to_owned())
     }
 
-    /// Where the broker says that it sends messages that the host rejects without a destination.
+    /// Some brokers move a rejected message to another queue themselves, if the subscription has no
+    /// `dead_letter`. This is that queue, if the broker has reported one.
     fn rejection_route(&self) -> Option<String> {
         self.reported?.routes_rejections_to.clone()
     }
 
-    /// The clause "unless the queue has …", which follows "discarded" if the broker might keep
-    /// rejected messages. Empty if the broker has reported all its settings, because the host then
-    /// knows whether it does.
+    /// The clause "unless the queue has …", to append to "rejected messages are discarded". It is
+    /// for brokers that can be set up to keep such messages. Empty if the broker has reported all
+    /// its settings, because there is no doubt then.
     fn discard_exception(&self) -> String {
         let is_unverified = |warning| matches!(warning, &Warning::Unverified(_));
         match self.reported {

@@ -71,7 +71,8 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
         if keys.clone().any(|key| report.has_error(&key)) {
             continue;
         }
-        // This warning says that rejected messages are discarded. Some brokers may keep them.
+        // This warning says that rejected messages are discarded. Some brokers can be set up to
+        // keep them, so append that exception.
         if (finding.severity, finding.rule) == (Severity::Warning, Rule::F5) {
             let subscription =
                 config.subscriptions.iter().find(|it| it.name == finding.subscription);

@@ -11,7 +11,7 @@ pub enum GrantChange {
     Added,
     /// Only the old one has it.
     Removed,
-    /// It keeps its name, but gets another value, or its value comes from another place.
+    /// It keeps its name, but has another value, or reads its value from another variable or file.
     Changed,
 }
 

@@ -17,7 +17,8 @@ use crate::sections::root::Config;
 use crate::sections::subscription::{Semantics, Subscription, sinks};
 use crate::sections::tenant::HandlerConfig;
 
-/// Calls up to this long are cheap to repeat, so a short shutdown timeout gets no warning.
+/// A handler whose deadline is at most this long gets no warning that a shutdown may abort its
+/// calls, because such calls are cheap to repeat.
 const MAX_SHORT_CALL: Duration = Duration::from_mins(1);
 
 /// Shows the subscriptions to each kind of broker. A broker checks its own rules, and may fill in
@@ -170,7 +171,8 @@ fn check_max_delay(effective: EffectiveSubscription<'_>, report: &Report<'_>) {
     let subscription = effective.subscription;
     let capabilities = &subscription.source.capabilities;
     let deadline = effective.lease().deadline;
-    // Some brokers count their maximum delay from the receive, so the calls use up a part of it.
+    // Some brokers, such as SQS, measure their maximum delay from the moment when the message was
+    // received. The time that the handlers may take is then no longer available for the delay.
     let (elapsed, reason) = match subscription.bindings.len() {
         _ if !capabilities.delay_counts_from_receive => (Duration::ZERO, ""),
         _ if !subscription.lease_for_batches.is_zero() => {

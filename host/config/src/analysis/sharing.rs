@@ -12,7 +12,8 @@ use crate::sections::subscription::Subscription;
 
 pub(crate) fn check(config: &Config, report: &Report<'_>) {
     let addresses = Addresses::new(config);
-    // A missing handler is already reported, and leaves the tenant unknown.
+    // Skip a subscription whose handler isn't defined. That error is already reported, and the
+    // subscription's tenant is then unknown.
     let subscriptions: Vec<_> =
         config.subscriptions.iter().filter(|it| it.has_known_handlers(&config.handlers)).collect();
 
@@ -212,9 +213,9 @@ fn check_connections(
     }
 }
 
-/// Warns if the file needs the same Pub/Sub subscription for two topics, because a Pub/Sub
-/// subscription belongs to one topic. This is easy to miss: the Pub/Sub subscription through which
-/// the host reads dead letters has a default name, which the file needn't mention.
+/// Warns if the file uses one Pub/Sub subscription for two topics, which Pub/Sub doesn't allow.
+/// This is easy to miss. The host reads a dead-letter topic through a Pub/Sub subscription too, and
+/// that one has a default name, which doesn't appear in the file.
 fn check_topics(subscriptions: &[&Subscription], addresses: &Addresses<'_>, report: &Report<'_>) {
     let mut seen = HashMap::new();
     for subscription in subscriptions {

@@ -94,9 +94,10 @@ fn read_connection(
     Arc::new(ConnectionConfig { broker: info, name: name.map(str::to_owned), provision, section })
 }
 
-/// Improves the errors for unknown keys. For a key of `parent`, the error lists the brokers of this
-/// build. For a key in a broker's table, it names the brokers that have such a key. Call this after
-/// all brokers have read their tables.
+/// Improves the errors for unknown keys. `parent` is a table whose keys can name brokers, such as
+/// `source`. An unknown key there may be a broker that this build lacks, so its error lists the
+/// brokers of this build. An unknown key inside a broker's table may belong to other brokers, so
+/// its error names those. Call this after all brokers have read their tables.
 pub(super) fn check_tables(parent: &Table<'_>, sections: &[BrokerSection<'_>]) {
     let names = || sections.iter().map(|broker| broker.key);
     parent.set_unknown_key_hint(format!("the brokers of this build are {}", list_names(names())));

@@ -14,9 +14,10 @@ use pumphouse_reader::{Code, Parser, Problem, Table};
 
 const DEFAULT_LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9180);
 
-/// The most instances that may include an interpreter, whatever `max_instances` says. Each pool of
-/// instances reserves address space. The pools for interpreters and for composed components must
-/// fit next to the largest allowed pool for small handlers.
+/// The most *heavy* instances, whatever `max_instances` says. A heavy instance includes an
+/// interpreter, as for Python or JavaScript. The sandbox reserves address space in advance for each
+/// kind of instance. With a higher limit, the process could run out of address space if
+/// `max_instances` is at its maximum.
 const MAX_HEAVY_INSTANCES: usize = 1_500;
 
 /// `[host]`.

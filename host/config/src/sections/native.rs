@@ -27,7 +27,8 @@ pub(super) fn read(
     }
 }
 
-/// Requires the limit, and reports the keys that only other brokers have.
+/// Requires the key for the broker's delivery limit, and reports the keys that only other brokers
+/// have.
 fn check_keys(table: &Table<'_>, own: NativeKeys, sections: &[BrokerSection<'_>]) {
     let mut has_limit = false;
     for section in sections {

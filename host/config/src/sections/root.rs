@@ -34,7 +34,8 @@ pub struct Config {
 }
 
 impl PartialEq for Config {
-    /// Ignores the digest, because it changes even if the file only spells out a default value.
+    /// Ignores the digest, because setting a key to its default value changes the digest, but not
+    /// the meaning.
     fn eq(&self, other: &Self) -> bool {
         let Self { host, brokers, connections, tenants, handlers, subscriptions, digest: _ } = self;
         *host == other.host

@@ -63,12 +63,14 @@ pub struct Subscription {
     pub invalid_message: Option<SinkConfig>,
     /// How duplicates are recognized and skipped. `None` if they are handled like other messages.
     pub deduplicate: Option<Deduplicate>,
-    /// Whether the source contains rejected messages, which keep their delivery counts (C-7). True
-    /// if the key is set, or if the source is a destination of a subscription.
+    /// Whether the source contains dead letters. The handler then gets the delivery count that is
+    /// stored in each dead letter, instead of the broker's count (C-7). True if the key is set, or
+    /// if the source is some subscription's `dead_letter` or `invalid_message`.
     pub reads_dead_letters: bool,
-    /// The declared delivery guarantee.
+    /// The delivery guarantee that the file demands. Loading fails if the subscription can't give
+    /// it.
     pub semantics: Option<Semantics>,
-    /// The declared order.
+    /// The order of messages that the file demands. Loading fails if the source can't give it.
     pub ordering: Option<Ordering>,
 }
 
@@ -155,8 +157,9 @@ impl Subscription {
         !self.bindings.is_empty() && self.handlers().all(|name| handlers.contains_key(name))
     }
 
-    /// The lease of its messages. It covers one call of each of its handlers, and the other calls
-    /// that a message in a batch may have to wait for.
+    /// The lease of its messages: how long the broker must hide a delivered message from other
+    /// readers. It covers one call of each of its handlers, and the other calls that a message in a
+    /// batch may have to wait for.
     #[must_use]
     pub fn lease(&self, handlers: &BTreeMap<String, HandlerConfig>) -> LeaseBudget {
         let own = self.handlers().filter_map(|name| handlers.get(name));
@@ -207,7 +210,8 @@ impl Subscription {
         self.source.native.as_ref().map(|native| native.limit)
     }
 
-    /// Number of deliveries after which the host or the broker stops, whichever is lower (C-15).
+    /// The most deliveries that a message gets: the lower of the host's limit and the broker's own
+    /// (C-15).
     #[must_use]
     pub fn delivery_limit(&self) -> Option<u32> {
         [self.budget(), self.native_limit()].into_iter().flatten().min()
@@ -217,8 +221,8 @@ impl Subscription {
     pub(crate) fn budget(&self) -> Option<u32> {
         match self.policy.budget {
             Budget::Unlimited => None,
-            // If the source doesn't count deliveries, the host can't tell them apart. It can then
-            // enforce only a limit of one.
+            // If the source doesn't count deliveries, each delivery looks like the first. The host
+            // can then enforce a limit of one, but no higher limit.
             Budget::Deliveries(2..) if !self.counts_deliveries() => None,
             Budget::Deliveries(max) => Some(max),
             Budget::Suspicious(_) => Some(1),
@@ -230,8 +234,9 @@ impl Subscription {
         self.source.capabilities.count_advances
     }
 
-    /// Whether `retry.window` starts when a message is published (S-3). It does if the source
-    /// reveals neither the time of the first delivery nor a count from which to estimate that time.
+    /// Whether `retry.window` starts when a message is published (S-3). Normally it starts at the
+    /// first delivery, whose time the broker reports, or the host estimates from the delivery
+    /// count. The time of publication is the fallback if neither is possible.
     pub(crate) fn window_starts_at_publication(&self) -> bool {
         !self.source.endpoint.broker().reports_first_delivery
             && (self.reads_dead_letters || !self.counts_deliveries())

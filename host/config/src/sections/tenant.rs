@@ -262,7 +262,7 @@ fn parse_role_arn(text: &str) -> Result<String, TextError> {
         }
         _ => false,
     };
-    // Don't repeat the text, because it may be a key.
+    // Don't quote the text in the error, because the user may have pasted a secret key.
     let expected = "expected a role's ARN, such as \"arn:aws:iam::123456789012:role/orders\"";
     if is_valid { Ok(text.to_owned()) } else { Err(expected.into()) }
 }
@@ -275,7 +275,7 @@ fn parse_service_account(text: &str) -> Result<String, TextError> {
     };
     let parts = text.strip_suffix(".gserviceaccount.com").and_then(|rest| rest.split_once('@'));
     let is_valid = parts.is_some_and(|(name, domain)| is_name(name) && is_name(domain));
-    // Don't repeat the text, because it may be a key.
+    // Don't quote the text in the error, because the user may have pasted a secret key.
     let expected = "expected a service account, such as \"orders@shop.iam.gserviceaccount.com\"";
     if is_valid { Ok(text.to_owned()) } else { Err(expected.into()) }
 }

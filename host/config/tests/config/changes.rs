@@ -36,8 +36,8 @@ fn a_changed_handler_restarts_its_subscriptions() {
     );
 }
 
-/// Two changes do restart the subscriptions: a new `messages_rate`, and adding a `concurrency`
-/// where the tenant had none.
+/// Most limits that a tenant's handlers share can change without restarting a subscription. The
+/// exceptions are a new `messages_rate`, and adding a `concurrency` where the tenant had none.
 #[test]
 fn a_tenants_shared_limits_change_without_a_restart() {
     let base = with_subscription("");

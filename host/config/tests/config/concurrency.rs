@@ -9,7 +9,7 @@ const HANDLER: &str = "tenants.acme.handlers.orders.limits.concurrency";
 const TENANT: &str = "tenants.acme.limits.concurrency";
 const HOST: &str = "host.max_instances";
 
-/// A configuration with these values.
+/// A configuration that sets each of these keys to its value.
 fn with(values: &[(&str, usize)]) -> String {
     let lines = values.iter().map(|(key, value)| match key.rsplit_once('.') {
         Some((table, name)) if *key != SUBSCRIPTION => format!("[{table}]\n{name} = {value}\n"),
@@ -20,8 +20,9 @@ fn with(values: &[(&str, usize)]) -> String {
 
 #[test]
 fn the_lowest_limit_applies_and_each_lower_one_gets_a_warning() {
-    // The tenant's default limit is a quarter of `host.max_instances`: 128 of 512. At most 1,500
-    // instances count for that, which gives 375.
+    // The tenant's default limit is a quarter of `host.max_instances`, which is 512 by default. So
+    // it is 128. The default limit never exceeds 375, even with 2,000 instances. A subscription's
+    // default `concurrency` is 16.
     for (values, max_messages, limited_by, warned) in [
         (&[][..], 16, None, &[][..]),
         (&[(SUBSCRIPTION, 128)], 128, None, &[]),

@@ -31,7 +31,8 @@ fn setting_a_key_to_its_documented_default_changes_nothing() {
             None => (minimal_config(&path), assignment(&path, value)),
         };
         let explicit = match path.as_str() {
-            // Any key of this table switches the feature on, so compare with the empty table.
+            // Setting any key of `deduplicate` switches deduplication on. So `implicit` has an
+            // empty `deduplicate` table, and the key replaces that table here.
             path if path.contains(".deduplicate.") => implicit.replace(DEDUPLICATE, &line),
             _ => format!("{implicit}{line}"),
         };

@@ -23,7 +23,8 @@ pub(crate) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     split_names(sections).flat_map(find_keys).collect()
 });
 
-/// Sets the path to a float, which is wrong everywhere, to learn what the parser expects.
+/// Finds the keys at and below `path`. Gives `path` a float as its value, which no key accepts. The
+/// error then says whether `path` is a table, and which keys or values it allows.
 fn find_keys(path: &str) -> Vec<Key> {
     let errors = diagnostics(&assignment(path, 1.5));
     let error = errors.iter().find(|error| error.key == path && error.code == Code::WrongType);

@@ -22,8 +22,9 @@ fn the_defaults_of_a_subscription_are_those_of_the_contract() {
     assert!(!subscription.reads_dead_letters);
 }
 
-/// A subscription whose source is another's `dead_letter` gets `reads_dead_letters` without setting
-/// the key (C-7). The "copies" are the dead letters.
+/// A subscription whose source is another subscription's `dead_letter` gets `reads_dead_letters`
+/// without setting the key (C-7). The test calls dead letters "copies", because each is a copy of a
+/// rejected message.
 #[test]
 fn c_7_a_reader_of_a_rejection_destination_reads_copies() {
     let config = parse_valid(&with_subscription(

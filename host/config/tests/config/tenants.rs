@@ -305,6 +305,8 @@ fn twenty_thousand_handlers_are_read_within_a_minute() {
 fn check_finds_grants_that_are_missing_or_cannot_work() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("p.toml");
+    // The component only has to exist, so the configuration names itself. The closures below stand
+    // in for the check of the component, and return the grants that it uses.
     let text = r#"[tenants.a.handlers.b]
         component = "p.toml"
         grants.secrets.token.env = "PUMPHOUSE_TEST_UNSET"

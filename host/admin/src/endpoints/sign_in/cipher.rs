@@ -3,8 +3,9 @@
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce};
 use ring::hkdf::{HKDF_SHA256, Salt};
 
-/// The salt for deriving the key. The store keeps the code's hash next to the encrypted token, so
-/// the key must not be derivable from that hash.
+/// The salt for deriving the key. The store keeps the code's plain hash next to the encrypted
+/// token. With the salt, the key differs from that hash, so reading the store isn't enough to
+/// decrypt the token.
 const SALT: &[u8] = b"pumphouse sign-in 1";
 
 /// Encrypts the token. Never call this twice with the same code, because the nonce is constant.

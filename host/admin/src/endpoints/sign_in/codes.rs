@@ -1,6 +1,6 @@
-//! Keeps sign-in codes. A code works once, and the web UI exchanges it for the token that created
-//! it. Codes are kept in the shared store, or in memory if there is no such store or it is
-//! unavailable.
+//! Keeps sign-in codes. A code works once, and the web UI exchanges it for the token of the user
+//! who asked for the code. Codes are kept in the shared store, or in memory if there is no such
+//! store or it is unavailable.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,8 +41,8 @@ impl Codes {
             }
         }
 
-        // Keep a new code in memory, not the one from above. The failed write may still have
-        // reached the store, and a code in both places would work twice.
+        // Fall back to memory, with a newly generated code. A write that failed above may still
+        // have reached the store, and a code in both places would work twice.
         let (code, stored) = generate(token_name, secret)?;
         self.local.add(stored);
         Some(code)
@@ -218,6 +218,7 @@ mod tests {
         }
 
         assert_eq!(Vec::from_iter(flood.join_all().await.into_iter().flatten()), ["secret"]);
+        // The 100 requests arrive within 100 ms, and the store is asked once every 20 ms.
         assert_eq!(*store.1.lock(), 6);
     }
 }

@@ -19,8 +19,9 @@ use tokio::time::timeout;
 use crate::{brokers, store};
 
 const TCP_TIMEOUT: Duration = Duration::from_secs(10);
-/// The time for checking one database. It allows for a URL with several servers, and for finding
-/// out whether the database is on the server of the host's store.
+/// The time for checking one database. It is long, because the check may have to try several
+/// servers in the URL. It must also find out whether the database is on the same server as the
+/// host's store.
 const DATABASE_TIMEOUT: Duration = Duration::from_secs(60);
 
 type Checks = JoinSet<Option<Note>>;
@@ -49,8 +50,8 @@ pub(super) async fn check(config: &Config) -> Vec<Note> {
     notes
 }
 
-/// Assumes a role once for each handler that has it, because its trust policy can depend on the
-/// tenant.
+/// Tries to assume each handler's AWS role. A role that several handlers share is tried for each of
+/// them, because the role's trust policy can depend on the tenant.
 fn check_aws_roles(config: &Config, checks: &mut Checks) {
     let Some(sts) = brokers::sts() else { return };
     for handler in config.handlers.values() {
@@ -119,7 +120,8 @@ fn check_databases(
 }
 
 /// Returns the problem of a handler's database, if it has one. Doesn't check the table in which
-/// `deduplicate` records handled messages, because that check may create the table.
+/// `deduplicate` records handled messages. That check may create the table, and this command must
+/// change nothing.
 async fn check_database(handler: String, url: Secret, pool: Arc<dyn Database>) -> Option<Note> {
     let (kind, problem) = match timeout(DATABASE_TIMEOUT, pool.check(false)).await {
         Ok(Ok(())) => return None,

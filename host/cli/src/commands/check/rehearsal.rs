@@ -1,5 +1,6 @@
-//! `pumphouse check --connect`: checks the host's state and secrets and the handlers' grants, and
-//! asks the brokers about each subscription. The code calls this a *rehearsal* of the host's start.
+//! `pumphouse check --connect`: checks the host's state folder, store and secrets, tries the
+//! handlers' grants, and asks the brokers about each subscription. The code calls this a
+//! *rehearsal* of the host's start.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +32,8 @@ impl Rehearsal {
         let mut state = runtime.block_on(check_state(config));
         state.extend(runtime.block_on(grants::check(config)));
         let inspections = runtime.block_on(rehearse(config));
-        // A client may still be waiting for a silent broker.
+        // Don't wait for the runtime's tasks, because one may still be waiting for a broker that
+        // doesn't answer.
         runtime.shutdown_background();
 
         let names = config.subscriptions.iter().map(|subscription| subscription.name.clone());

@@ -86,9 +86,10 @@ impl Selected<'_> {
 
     /// Saves the selected dead letters in a file, and then discards them.
     ///
-    /// One pass may not reach them all, so this works in rounds. An ordered destination reveals a
-    /// message only after the one before it is gone. And the host *withholds* the messages that it
-    /// has no room to store, so they can't be saved yet.
+    /// One pass may not reach them all, so this works in rounds. An ordered queue reveals a message
+    /// only after the one before it is gone. Also, the host can give us a message only from its own
+    /// copy, and has limited room for copies. It *withholds* the other messages until a round has
+    /// made room.
     fn save_and_discard(&self, path: &Path) -> Result<Exit> {
         let cannot_save = || format!("can't save dead letters in {}", path.display());
         let mut file = open_for_saving(path).with_context(cannot_save)?;
@@ -130,8 +131,8 @@ impl Selected<'_> {
     }
 
     /// Discards these ids in one or more jobs. Returns false if a job was interrupted or lost its
-    /// broker. If a single dead letter fails, it is safe to go on, because the user has saved or
-    /// confirmed all of them.
+    /// broker. The failure of a single dead letter doesn't stop the remaining jobs, because the
+    /// user has saved or confirmed every id.
     fn discard_ids(
         &self,
         ids: Vec<String>,

@@ -101,7 +101,8 @@ pub(super) fn run(
 
     let id = &job.id.clone();
     let status = std::thread::scope(|scope| {
-        // Cancel on a separate thread, because this one blocks if a pager stops reading.
+        // Cancel from a separate thread. This thread prints the results, so it blocks if the output
+        // goes to a pager that has stopped reading.
         let (_sender, following) = channel();
         scope.spawn(move || cancel_on_request(client, id, &following));
         follow(client, job, on_result)
@@ -138,9 +139,9 @@ fn follow(
     }
 }
 
-/// Cancels the job after a signal or a closed pipe. Returns without cancelling if the sender of
-/// `following` is dropped first. Exits the program if the cancellation fails, because the user has
-/// asked it to stop.
+/// Cancels the job after a signal or a closed pipe. Returns without cancelling if the channel
+/// `following` closes first, which means that the command has stopped waiting for the job. Exits
+/// the program if the cancellation fails, because the user has asked it to stop.
 fn cancel_on_request(client: &Client, id: &str, following: &Receiver<()>) {
     while !interrupt::is_requested() {
         if following.recv_timeout(CANCEL_INTERVAL) != Err(RecvTimeoutError::Timeout) {

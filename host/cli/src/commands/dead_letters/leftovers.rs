@@ -14,8 +14,8 @@ use pumphouse_store::dead_letters::DeadLetterReport;
 pub(super) struct Leftovers(BTreeMap<String, DeadLetterReport>);
 
 impl Leftovers {
-    /// Takes a job's report about one dead letter, and returns the report to print. `None` if the
-    /// dead letter is a leftover, whose result a later round may still change.
+    /// Takes the host's report about one dead letter, and returns the report to print. `None` if
+    /// the dead letter is a leftover, whose result a later round may still change.
     pub(super) fn add(&mut self, report: DeadLetterReport) -> Option<DeadLetterReport> {
         let is_leftover = self.0.contains_key(&report.id);
         match report.result {
@@ -25,8 +25,9 @@ impl Leftovers {
             }
             _ if !is_leftover => Some(report),
             DeadLetterResult::NotRemoved | DeadLetterResult::Failed => None,
-            // The leftover is gone. That is also true after `not-found`: the host forgets a
-            // leftover only when a job has removed it, such as this round's scan.
+            // Any other result means that the leftover is now removed. That includes `not-found`,
+            // because the host forgets a leftover only after removing it. The scan with which each
+            // round begins may have done that.
             _ => {
                 self.0.remove(&report.id);
                 let detail = "in a later try".to_owned();

@@ -2,8 +2,12 @@
 //!
 //! Dead letters are kept in *destinations*, which are queues or topics on a broker. The host lists
 //! them from its *index*, which may be incomplete. A *scan* reads the destinations and updates the
-//! index. The host *withholds* a dead letter's message if it has no room for it, or if it can't
-//! trust which subscription or handler the message names.
+//! index.
+//!
+//! An *entry* of the index describes one dead letter: its id, its handler, its error and so on. The
+//! index also keeps a copy of the message, with its headers and body. The host *withholds* that
+//! message in two cases. Either the index had no room for the copy, or a sender may have forged the
+//! headers that name the dead letter's subscription and handler.
 
 mod discard;
 mod interrupt;
@@ -71,17 +75,21 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
     };
     let scan = if must_scan { Some(selected.scan()?.report()) } else { None };
 
-    // The summary has the brokers' counts of dead letters. Fetch it before any list, so that a dead
-    // letter that arrives in between can't be counted without being listed.
+    // The summary says how many dead letters each broker has, and how many the index has. Fetch it
+    // before any list. In the other order, it could count a dead letter that arrived after the list
+    // was read, and the incomplete list would look complete.
     let summary = selected.summary()?;
-    // Complete: there is no sign of dead letters that the index lacks.
+    // `is_complete` decides the exit code. It is false only if there is a sign that the command
+    // overlooks dead letters: the scan failed, or a broker counts more than the index has.
     let is_complete = match scan {
         Some(exit) => exit == Exit::Done,
         None => {
             selected.is_exact() || !summary.destinations.iter().any(DestinationCount::has_unknown)
         }
     };
-    // Certain: a scan or the brokers' counts also confirm that the index lacks none.
+    // `is_certain` decides whether an empty result is worded as "no dead letters found". That needs
+    // proof: either a scan has succeeded, or every broker has reported a count that equals the
+    // index's count.
     let is_known = |it: &DestinationCount| !it.is_configured || it.depth == Some(it.indexed);
     let is_certain = is_complete && (must_scan || summary.destinations.iter().all(is_known));
     match &arguments.command {
@@ -98,7 +106,8 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
         })?,
     }
     selected.print_hints(&summary, must_scan);
-    // Suggest commands for the first group, but not after a filter: `--group` would then select
+    // The summary groups dead letters by handler and cause. Suggest commands for the first group,
+    // unless the user gave a filter. The suggested commands lack that filter, so they could select
     // more dead letters than the summary has shown.
     if let (None, false, Some(group)) = (&arguments.command, arguments.json, summary.groups.first())
         && selected.filter == Filter::default()
@@ -132,8 +141,9 @@ struct Selected<'a> {
 }
 
 impl Selected<'_> {
-    /// Whether the filter selects by id or with `--missing`. It then doesn't matter if a
-    /// destination has other dead letters that the index lacks.
+    /// Whether it is irrelevant that a destination may have further dead letters, unknown to the
+    /// index. That is so if the filter names ids. It is also so with `--missing`, which selects the
+    /// dead letters that are gone from their destination, and remain only in the index.
     fn is_exact(&self) -> bool {
         self.filter.ids.is_some() || self.filter.missing
     }
@@ -190,8 +200,9 @@ impl Selected<'_> {
 
     fn list(&self, max: usize, is_certain: bool) -> Result<()> {
         let Page { entries, next, mut withheld } = self.entries(max)?;
-        // A list shows no messages, so it can show a dead letter whose message is withheld. Report
-        // as skipped only the dead letters that the host has left off the page.
+        // The list prints only entries, without headers or bodies. So if the host has sent an
+        // entry, it doesn't matter that it withholds the message. Report a dead letter as skipped
+        // only if its entry is withheld too.
         for entry in &entries {
             withheld.remove(&entry.id);
         }

@@ -1,4 +1,5 @@
-//! Checks the names in a filter, so that a typo doesn't look like an empty destination.
+//! Checks the subscription, handler and group in a filter for dead letters. Otherwise, a typo would
+//! match nothing, and the user would think that there are no dead letters.
 
 use anyhow::{Result, ensure};
 use pumphouse_contract::names::tenant_of;

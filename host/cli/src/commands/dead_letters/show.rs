@@ -18,7 +18,8 @@ pub(super) const NONE_KNOWN: &str = "this host knows no dead letters, but there 
 pub(super) const NO_MATCH: &str =
     "no dead letter matches; `pumphouse dead-letters` shows all groups";
 const MAX_CAUSE_BYTES: usize = 160;
-/// Without a limit, a sender's deeply nested body would fill the memory with spaces.
+/// The deepest indentation of a JSON body. Without a limit, a sender could nest a body so deeply
+/// that its indentation would fill the memory.
 const MAX_INDENT_LEVELS: usize = 32;
 
 pub(super) fn summary(Summary { groups, total, .. }: &Summary) -> String {
@@ -42,8 +43,8 @@ pub(super) fn summary(Summary { groups, total, .. }: &Summary) -> String {
     }
 }
 
-/// Says how the host's index of dead letters differs from the real contents of a destination.
-/// `was_read` means that a job has just read the destination.
+/// Says how the host's index of dead letters differs from the real contents of a dead-letter queue
+/// or topic. `was_read` means that a job has just read the destination.
 pub(super) fn hints(destination: &DestinationCount, was_read: bool) -> Vec<String> {
     let DestinationCount { name, is_configured, indexed, missing, depth } = destination;
     if !is_configured {

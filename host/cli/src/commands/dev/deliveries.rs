@@ -30,8 +30,9 @@ pub(super) const QUEUE: &str = "dev";
 pub(super) struct Deliveries {
     version: Arc<dyn Version>,
     effects: LocalEffects,
-    /// The names in `grants.publish`, if the project has a configuration. The handler may publish
-    /// to other destinations too, but the user then gets a hint.
+    /// The names in `grants.publish`, if the project has a configuration. Unlike a real host, `dev`
+    /// lets the handler publish to other destinations too, but prints a hint about the missing
+    /// grant.
     granted: Option<Vec<String>>,
     progress: Arc<Mutex<Progress>>,
     /// Locked while a message is published. The host may call the handler before the publication
@@ -50,8 +51,8 @@ struct Progress {
 
 struct Finished {
     report: CallReport,
-    /// Whether the call had several messages. The line with the outcome must then say which message
-    /// it is about.
+    /// Whether the call had several messages. The printed outcome must then include the message's
+    /// number.
     is_shared: bool,
 }
 

@@ -24,8 +24,8 @@ use super::input::Input;
 const DEFAULT_PORT: u16 = 9190;
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The content type that `curl -d` sends by default, whatever the body is. The message doesn't get
-/// it.
+/// The content type that `curl -d` sends by default, whatever the body is. It is therefore not
+/// copied to the message.
 const CURL_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
 
 type Refusal = (StatusCode, String);

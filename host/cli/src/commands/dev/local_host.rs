@@ -108,8 +108,9 @@ fn find_handler<'a>(config: &'a Config, arguments: &Dev) -> Result<&'a HandlerCo
 }
 
 /// Generates the configuration of the local host. It takes only the limits, `batch` and the retry
-/// policy from the project. It needs no grants, because the handler is loaded separately, with its
-/// grants. The handler gets every message, whatever its `when` says.
+/// policy from the project. The grants aren't in it, because the caller loads the handler from
+/// `spec`, which has them. The handler gets every message, even if the project limits it to some
+/// with `when`.
 fn local_config(
     folder: &Path,
     spec: &HandlerSpec,

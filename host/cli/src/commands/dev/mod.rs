@@ -1,8 +1,8 @@
 //! `pumphouse dev`: runs a project on a host in memory, and builds it again when a file changes.
 //!
-//! `keyboard` and `http` turn what the user sends into [`Input`]s. This file publishes them to a
-//! `local_host`, which it replaces after each build. `deliveries` follows each message through that
-//! host, `admin` keeps the web UI at one address, and `screen` has all output.
+//! The modules `keyboard` and `http` turn what the user sends into [`Input`]s. This file publishes
+//! them to a `local_host`, which it replaces after each build. `deliveries` follows each message
+//! through that host, `admin` keeps the web UI at one address, and `screen` has all output.
 
 mod admin;
 mod deliveries;

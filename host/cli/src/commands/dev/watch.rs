@@ -9,8 +9,8 @@ use pumphouse_runtime::watch::{Scanner, Watch};
 
 const MIN_DELAY: Duration = Duration::from_millis(50);
 const MAX_DELAY: Duration = Duration::from_millis(250);
-/// The delay between two scans of the project's files is this many times the duration of a scan. So
-/// a large project is scanned less often.
+/// Makes the watcher scan a large project less often. For example, if a scan of the project's files
+/// takes 10 ms, the next one starts after 200 ms.
 const DELAY_FACTOR: u32 = 20;
 
 pub(super) struct Watcher {

@@ -162,8 +162,10 @@ pub(super) fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocatio
     }
 }
 
-/// The handler that `--handler` names. Without it: the only one in the file, the only one with this
-/// component, the one that rejected all messages, or the one with the folder's name.
+/// Finds the handler whose grants and limits apply. `name` comes from `--handler`. Without it, this
+/// takes the configuration's only handler, or else the only one that has this component. If that
+/// doesn't decide it and the messages are dead letters, it takes the handler that rejected them.
+/// For other messages, it takes the handler with the current folder's name.
 pub(super) fn find_handler<'a>(
     config: &'a Config,
     name: Option<&str>,
@@ -238,7 +240,7 @@ fn secrets(arguments: &[String]) -> Result<BTreeMap<String, SecretText>> {
     Ok(grants::resolve_secrets(&references.collect::<Result<_>>()?)?)
 }
 
-/// The hosts that the handler may call. All allow the same methods.
+/// The grant for the servers in `--http`. `--http-methods` applies to all of them.
 fn http(arguments: &Invoke) -> Result<Option<HttpGrant>> {
     let methods: Vec<String> = if arguments.methods == ["*"] {
         HttpRule::ALL_METHODS.map(str::to_owned).to_vec()

@@ -30,7 +30,7 @@ pub(super) struct Case {
     pub(super) exchanges: Vec<Exchange>,
 }
 
-/// `[message]` and `[expect]`
+/// One message for the handler, with the expected result: the tables `[message]` and `[expect]`.
 pub(super) struct CaseMessage {
     pub(super) saved: SavedMessage,
     pub(super) expected: Expected,

@@ -49,8 +49,8 @@ pub(super) fn of_outcome(expected: &Expected, call: &CallReport) -> Option<Strin
 }
 
 /// Describes a batch that failed although each of its messages succeeds in a separate call. A host
-/// would get these messages handled, but only by calling the handler twice for each, so the case
-/// fails.
+/// would retry the messages one by one, so all would be handled in the end. The case still fails,
+/// because the handler would have to process each message twice.
 pub(super) fn of_failed_batch(fault: &Fault) -> String {
     let call = CallReport::fault(fault.clone());
     let (result, backtrace) = (render::result(&(&call).into()), render::backtrace(&call));

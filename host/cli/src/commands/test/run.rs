@@ -1,4 +1,5 @@
-//! Calls a component as `invoke` does, but without HTTP, brokers and the user's secrets.
+//! Runs test cases. Calls the component as `pumphouse invoke` does, but answers its HTTP requests
+//! from the case, and uses no brokers and none of the user's secrets.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -55,8 +56,8 @@ impl Runner {
             sts: Some(Arc::new(ExampleKeys)),
             google_iam: Some(Arc::new(ExampleKeys)),
             // Run the handler in this process instead of a confined worker, because the HTTP mock
-            // is here. Confinement would add little: building the project has already run its code
-            // without any.
+            // is here. Confinement would add little: building the project has already run the
+            // project's code unconfined.
             workers: None,
             ..sandbox_settings(host)
         };

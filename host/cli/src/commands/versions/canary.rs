@@ -47,8 +47,8 @@ pub(super) fn wait_for_verdict(
     }
 }
 
-/// Shows the canary's progress until it ends. `number` is its entry in the history. `--timeout`
-/// starts to count after the canary's minimum time.
+/// Shows the canary's progress until it ends. `number` is its entry in the handler's history. Gives
+/// up after the canary's minimum time plus `--timeout`.
 fn wait_for_end(client: &Client, handler: &str, number: u64, arguments: &Deploy) -> Result<()> {
     let continues = format!(
         "The canary continues; `{}` shows it, and `{}` ends it.",
@@ -102,8 +102,9 @@ fn wait_for_end(client: &Client, handler: &str, number: u64, arguments: &Deploy)
     }
 }
 
-/// Notices if the active version handles no more messages. It watches the handler's counts in the
-/// status, which don't include the canary's failures.
+/// Notices if the active version, which gets the messages that the canary doesn't, keeps failing.
+/// It watches the handler's counts in the status. Those leave out the canary's failures, so any
+/// failures in them are the active version's.
 #[derive(Default)]
 struct ActiveVersion {
     handled: Option<u64>,

@@ -92,9 +92,9 @@ fn suggest_first_steps(client: &Client, arguments: &Deploy, handler: &str) {
     suggest(publish.into_iter().chain([status, logs]));
 }
 
-/// The subscription to which we suggest publishing the example message. `None` unless it is in the
-/// project's own configuration and reads the embedded broker. In a real queue, a made-up message
-/// could do harm.
+/// The subscription to which we suggest publishing the example message. A made-up message could do
+/// harm in a real queue. So this is `None` unless the subscription is in the project's own
+/// configuration and reads from the embedded broker.
 fn local_subscription(client: &Client, options: &HostOptions, handler: &str) -> Option<String> {
     if !client.is_configured() || options.config.is_given() || !Path::new(EXAMPLE_MESSAGE).exists()
     {

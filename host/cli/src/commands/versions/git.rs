@@ -7,8 +7,9 @@ use std::process::Command;
 use anyhow::{Result, bail};
 use pumphouse_store::versions::GitCommit;
 
-/// A part of Git's error for a folder outside any repository, which has no separate exit code. The
-/// end, "(or any", keeps it from matching the error for a broken repository.
+/// A part of Git's error for a folder outside any repository. We match the text, because Git has no
+/// separate exit code for this case. The error for a broken repository is similar, but lacks "(or
+/// any".
 const NO_REPOSITORY: &str = "not a git repository (or any";
 
 /// Runs `build`, and returns its result with the commit of the project in `folder`. There is no

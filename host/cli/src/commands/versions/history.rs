@@ -39,7 +39,8 @@ fn rows(history: &History) -> Vec<Vec<String>> {
     let versions = history.entries.iter().map(|it| (it.number, version_row(it, history)));
     let settings = history.setting_changes.iter().map(|it| (it.after_entry, setting_row(it)));
 
-    // The sort is stable, so each version stays in front of the changes that followed it.
+    // A change of a setting is sorted by the number of the version entry before it. The sort is
+    // stable, so the change stays after that entry.
     let mut rows = Vec::from_iter(versions.chain(settings));
     rows.sort_by_key(|(number, _)| *number);
     rows.into_iter().rev().map(|(_, row)| row).collect()

@@ -35,8 +35,9 @@ pub struct Problem {
     is_secret: bool,
 }
 
-/// An unknown key, which another section may allow. The report knows the keys of all sections only
-/// after the whole file is read, so it completes the message then.
+/// An unknown key, which the user may have put into the wrong section. Its error should name the
+/// right section. The report knows the keys of all sections only after the whole file is read, so
+/// `Report::finish` completes the error's message.
 struct UnknownKey {
     name: String,
     /// The text to append to the message if there is no section or similar name to suggest.
@@ -276,9 +277,9 @@ fn find_url_credentials(text: &str) -> Vec<Range<usize>> {
     text.match_indices("://").filter_map(find).collect()
 }
 
-/// The positions of the quoted values of keys such as `secret_key`. This searches the raw text,
-/// because no parser reads and redacts such a key if it's misspelled or misplaced, or if this build
-/// lacks its broker.
+/// The positions of the quoted values of keys such as `secret_key`. Normally, the code that reads a
+/// secret's key also hides its value. But nothing reads a key that is misspelled or misplaced, or
+/// whose broker this build lacks. So this searches the raw text.
 fn find_named_secrets(text: &str) -> Vec<Range<usize>> {
     let find = |(at, _): (usize, &str)| {
         let (before, after) = (text.get(..at)?.trim_end(), text.get(at + 1..)?.trim_start());
