@@ -1,5 +1,6 @@
-// Tests the rules by which the overview decides what needs attention. A real host would need minutes of history to
-// trigger them, or a broker that doesn't count its messages. So these tests call the UI's functions directly.
+// Tests the rules by which the overview decides what needs attention. To trigger these rules, a real host would need
+// either minutes of history or a broker that doesn't count its messages. So these tests call the UI's functions
+// directly.
 
 import { expect, test } from "@playwright/test";
 

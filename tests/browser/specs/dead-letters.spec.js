@@ -52,6 +52,7 @@ test("from the alert to all handled", async ({ page, startHost }) => {
   await expectResult(page, "Ended with problems: 1 failed");
   await expect(region(page, "Error of the last redrive")).toContainText(CAUSE);
 
+  // Deploy the fix: the handler "bench" acknowledges every message.
   await host.deploy("acme/billing", "bench");
   await link(page, "Group").click();
   await button(page, "Redrive all").click();
@@ -130,8 +131,8 @@ test("a job continues after its tab has closed", async ({ page, context, startHo
   const host = await startHost(service("acme/work", "conformance"));
   await host.publish("work", { body: { do: "reject-until-redriven", text: "not yet" } }, total);
 
-  // Wait for the subscription's count, because the host's index of dead letters may skip some when so many arrive. The
-  // redrive's preview reads the dead-letter queue itself, and finds them all.
+  // Wait for the subscription's count of rejections, not for the host's list of dead letters. That list may skip some
+  // when so many arrive. The redrive's preview reads the dead-letter queue itself, and finds them all.
   await waitFor("rejected", async () => (await host.subscription("work")).rejected, total);
 
   await signIn(page, host, await host.createToken("acme/laptop", "operate"));

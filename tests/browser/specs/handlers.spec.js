@@ -100,6 +100,7 @@ test("a canary that the hosts rolled back is marked", async ({ page, startHost }
   const bad = versionOf("billing");
   const host = await startHost(ORDERS);
   await host.deploy("acme/orders", "version_one");
+  // This canary fails every message, because "billing" needs a currency and the messages have none.
   await host.deploy("acme/orders", "billing", { canary: 100 });
   await host.publish("orders", { body: { amount: 120 } }, 10);
 
@@ -118,6 +119,7 @@ test("an open dialog can't undo a colleague's deployment", async ({ page, startH
 
   await openOrders(page, host);
   await button(page, "Abort canary").click();
+  // While the dialog is open, a colleague deploys a third version.
   await host.deploy("acme/orders", "bench");
   const dialog = page.getByRole("dialog");
   await button(dialog, "Abort canary").click();

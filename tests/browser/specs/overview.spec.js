@@ -38,6 +38,7 @@ handlers = [
   }
   await signIn(page, host);
 
+  // A handler's row has its name, and then its counts of handled, deferred, failed and rejected messages.
   const expected = [/^orders\s*2 handlers/, "acme/billing2000", "acme/shipping1000", "1 unmatched"];
   const subscriptions = rows(page, "Subscriptions");
   await expect(subscriptions).toHaveText([...expected, /^shipping/]);

@@ -44,6 +44,7 @@ test("one overview shows and controls all hosts", async ({ page, store, startHos
 test("the views in the documentation", async ({ page, store, startHost }) => {
   const host = await startHost(SHOP, { store });
   await breakShop(host);
+  // Try a fix as a canary: the handler "bench" acknowledges every message.
   await host.deploy("acme/billing", "bench", {
     canary: 10,
     commit: "72d9e0ab".repeat(5),

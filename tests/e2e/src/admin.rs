@@ -62,7 +62,7 @@ pub fn get(url: &str) -> Option<Response> {
     get_with_token(url, &token(url))
 }
 
-/// Like [`get`], with another token.
+/// Like [`get`], but sends `token` instead of the host's token.
 #[must_use]
 pub fn get_with_token(url: &str, token: &str) -> Option<Response> {
     let request = agent().get(url).header("authorization", format!("Bearer {token}"));
@@ -117,8 +117,8 @@ pub fn sign_in(link: &str) -> Response {
     request("POST", &format!("{base}/v1/sign-in"), "", &json!({ "code": code }))
 }
 
-/// Publishes to an embedded queue over HTTP and returns the message's id. Doesn't need the
-/// configuration file, which the command `publish` reads.
+/// Publishes to an embedded queue over HTTP and returns the message's id. Unlike the command
+/// `publish`, this doesn't read the configuration file.
 #[must_use]
 pub fn publish_to(base: &str, queue: &str, body: &Value) -> String {
     let text = body.as_str().map_or_else(|| body.to_string(), str::to_owned);

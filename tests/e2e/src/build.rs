@@ -36,8 +36,8 @@ pub fn shared_user_cache() -> PathBuf {
 /// The `pumphouse` binary from `PUMPHOUSE_BINARY`, or one built with the same brokers as this
 /// crate.
 ///
-/// Returns a hard link that only this test process uses. Another build can't replace the binary
-/// during the tests.
+/// Returns a hard link that only this test process uses, so that a concurrent build can't replace
+/// the binary during the tests.
 #[must_use]
 pub fn binary() -> &'static Path {
     BINARY.get_or_init(|| {
@@ -82,8 +82,8 @@ fn build() -> PathBuf {
     if cfg!(not(feature = "cloud")) {
         cargo.arg("--no-default-features");
     }
-    // Cargo sets these variables for this package. Build scripts that read them would run again,
-    // and Cargo would recompile everything that depends on them.
+    // Cargo has set these variables for this test process. If the nested build inherited them,
+    // build scripts that read them would run again, and many crates would be recompiled.
     for (name, _) in std::env::vars_os() {
         let bytes = name.as_encoded_bytes();
         if bytes.starts_with(b"CARGO_PKG_") || bytes.starts_with(b"CARGO_MANIFEST_") {
@@ -100,7 +100,7 @@ fn build() -> PathBuf {
     executable.expect("cargo names the executable")
 }
 
-/// The folder of the built guests. Builds them if one is missing.
+/// The folder of the built guests. Builds the guests if any is missing.
 #[must_use]
 pub fn guests() -> PathBuf {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();

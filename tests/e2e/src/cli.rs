@@ -34,7 +34,8 @@ impl Output {
     }
 
     /// The standard output without lines such as `still building (2s)`, which depend on the
-    /// machine's speed. For commands whose standard error is redirected there.
+    /// machine's speed. Use it for a command whose standard error is redirected to its standard
+    /// output.
     #[must_use]
     pub fn stdout_without_progress(&self) -> String {
         let is_progress = |line: &str| line.starts_with("still ") && line.ends_with("s)\n");

@@ -26,7 +26,8 @@ const TAIL: usize = 6_000;
 #[derive(Debug)]
 pub struct Host {
     child: Child,
-    /// Receives the signals instead of `child`, if the host runs in a PID namespace.
+    /// The host's process id, if it runs in a PID namespace. `child` is then only its launcher, so
+    /// signals must go here.
     target: Option<Pid>,
     /// The host's log.
     pub log: Log,
@@ -80,8 +81,8 @@ impl Host {
         let pid = std::process::id();
         let child = self.wait_for(TIMEOUT, "a child", || {
             let text = std::fs::read_to_string(&path).ok()?;
-            // The launcher has the watchdog as a second child, because the shell started the
-            // watchdog before it replaced itself with the launcher.
+            // The launcher has two children, the host and the watchdog. That is because the shell
+            // started the watchdog, and then replaced itself with the launcher.
             let ids = text.split_whitespace().filter_map(|id| id.parse::<i32>().ok());
             ids.filter(|id| *id != pid as i32).find(|id| is_process_1(*id))
         });

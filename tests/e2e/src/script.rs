@@ -30,7 +30,7 @@ pub fn done_after(ms: u64) -> Value {
     json!({ "do": "sleep", "ms": ms, "then": done() })
 }
 
-/// Never finishes the first delivery, and acknowledges the next one.
+/// Hangs for ten minutes at the first delivery, and acknowledges the next delivery.
 #[must_use]
 pub fn hang_once() -> Value {
     sequence(&[done_after(600_000), done()])
@@ -48,7 +48,7 @@ pub fn reject_until_redriven(then: &Value) -> Value {
     json!({ "do": "reject-until-redriven", "text": "on purpose", "then": then })
 }
 
-/// Each delivery takes the next step.
+/// Runs the first of `steps` at the first delivery, the second at the next delivery, and so on.
 #[must_use]
 pub fn sequence(steps: &[Value]) -> Value {
     json!({ "do": "sequence", "steps": steps })

@@ -22,8 +22,8 @@ pub struct Test {
     pub runs_alone: bool,
 }
 
-/// Lists the tests of a module for [`run_all`]. If a test is missing, the lints report an unused
-/// function.
+/// Lists the tests of a module for [`run_all`]. If a test isn't listed, the lints report it as an
+/// unused function.
 ///
 /// A test that needs a tool names its group, as in `a_test: python`, unless its module already has
 /// the group's name. Tests in `[brackets]` at the end run alone.

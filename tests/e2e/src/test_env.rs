@@ -193,8 +193,8 @@ impl TestEnv {
     /// Runs `pumphouse dead-letters …` to its end.
     #[must_use]
     pub fn dead_letters(&self, arguments: &[&str]) -> Output {
-        // The command's job may have to wait a minute until an earlier job's leases on the dead
-        // letters expire.
+        // An earlier redrive or discard may still have leases on the dead letters. The command then
+        // waits up to a minute for those leases to expire.
         run_within(3 * TIMEOUT, self.pumphouse(&["dead-letters"]).args(arguments), "")
     }
 

@@ -20,8 +20,9 @@ pub fn cpu_seconds(process: u32) -> Option<f64> {
         let (own, ended) = ticks(process)?;
         let running: u64 =
             children(process).filter_map(ticks).map(|(own, ended)| own + ended).sum();
-        // If the time of ended children has changed, a child ended between the readings and may be
-        // missing from both sums. Then measure again.
+        // A child that ends between the two readings above may be in neither `ended` nor `running`.
+        // Such an end changes the time of ended children, so measure again if that time has
+        // changed.
         if ticks(process)?.1 == ended {
             return Some((own + ended + running) as f64 / TICKS_PER_SECOND);
         }
@@ -37,7 +38,8 @@ pub fn proportional_bytes(process: u32) -> Option<u64> {
 }
 
 /// The resident memory of a host, plus the private memory of its children. Unlike
-/// [`proportional_bytes`], it doesn't depend on other hosts that run the same program.
+/// [`proportional_bytes`], the result doesn't change when other hosts run and share the program's
+/// pages.
 #[must_use]
 pub fn resident_bytes(host: u32) -> u64 {
     let private = children(host).filter_map(|child| bytes(child, "status", "RssAnon:"));

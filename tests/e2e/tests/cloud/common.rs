@@ -32,14 +32,15 @@ pub(crate) trait Broker {
     /// The broker's section of the configuration. The host creates missing queues.
     fn section(&self) -> String;
 
-    /// Like [`Self::section`], but bypasses the proxy if that would answer keep-alive pings in the
-    /// server's place. The test of idle connections needs the server's own behaviour.
+    /// Like [`Self::section`], but for the test of idle connections, which needs the server's own
+    /// behaviour. Some proxies answer keep-alive pings in the server's place, so this section
+    /// bypasses them.
     fn direct_section(&self) -> String {
         self.section()
     }
 
-    /// The keys `source` and `dead_letter` of a subscription, and any others that this broker
-    /// needs.
+    /// The configuration keys `source` and `dead_letter` of a subscription, and any others that
+    /// this broker needs.
     fn subscription_keys(&self, source: &str) -> String;
 
     /// The broker's name for a source.
@@ -138,8 +139,8 @@ pub(crate) fn start_example(env: &TestEnv, text: &str) -> Host {
     host
 }
 
-/// Keys and bodies for the handler of the examples. It acknowledges the first, always defers the
-/// second, and rejects the third as invalid.
+/// Three messages for the handler of the examples, each as an ordering key and a body. The handler
+/// acknowledges the first, always defers the second, and rejects the third as invalid.
 pub(crate) fn example_orders() -> [(&'static str, Value); 3] {
     [
         ("a", json!({ "id": "A-1", "quantity": 2 })),

@@ -163,9 +163,10 @@ fn messages_wait_while_the_token_service_is_down() {
 
     block_on(google.set_iam("down")).unwrap();
     host.wait_for_line("cloud credentials unavailable");
-    // Wait until the token has expired, and until the receive that was already open has ended,
-    // which takes up to 20 s. With a real token, the host stops starting calls five minutes before
-    // the expiry, so such a receive ends while the token is still valid.
+    // Wait until the token has expired, and then until the host's open request for messages has
+    // ended, which takes up to 20 s. Otherwise that request would take the test's message. This
+    // problem needs a short token: with one that lasts an hour, the host stops five minutes before
+    // the expiry.
     sleep(lifetime + Duration::from_secs(25));
     let id = env.publish("work", &done());
     sleep(Duration::from_secs(2));

@@ -105,8 +105,8 @@ fn any_host_shows_the_status_of_all_hosts_on_postgres() {
         assert!(run(&a, command, &[]).contains("apply to each host"), "{command}");
     }
 
-    // Make the text of one host's configuration differ. A concurrency of 16 is the default, so this
-    // reload restarts nothing.
+    // Give `b` a configuration whose text differs from that of `a`. The added line only states the
+    // default concurrency, so the reload restarts nothing.
     b.configure(&cluster.config(&format!("{LOCAL}concurrency = 16")));
     let differs = format!(":{}  its configuration differs", b.port());
     host_a.wait_until(TIMEOUT, &differs, || run(&a, "status", &[]).contains(&differs));
@@ -176,7 +176,8 @@ fn only_work_that_needs_postgres_waits_for_it() {
     assert!(run(&a, "status", &[]).starts_with("only this host is shown"));
     assert!(a.command("status", &["--ready"]).stdout.contains("shared store is unavailable"));
 
-    // A host with an empty disk can't know what is paused.
+    // Pauses are kept in PostgreSQL, which is down. A new host has no earlier copy on its disk, so
+    // it can't know what is paused, and must wait.
     let new_host = b.spawn();
     let status = wait_for_condition(&new_host, PLAIN, "waiting");
     assert!(status["problem"].as_str().unwrap().contains("whether it is paused"), "{status}");
@@ -190,7 +191,7 @@ fn only_work_that_needs_postgres_waits_for_it() {
     wait_for_condition(&new_host, PLAIN, "running");
     assert_eq!(new_host.readiness(), 200);
 
-    // A restarted host uses the pauses that it knew last.
+    // A host that restarts during an outage uses the pauses that it knew last.
     run(&b, "pause", &[PLAIN]);
     wait_for_condition(&host, PLAIN, "paused");
     cluster.postgres.crash();
@@ -198,8 +199,8 @@ fn only_work_that_needs_postgres_waits_for_it() {
     let restarted = a.spawn();
     wait_for_condition(&restarted, PLAIN, "paused");
 
-    // The pause doesn't keep the host from being ready. The only reason is its other subscription,
-    // which needs the store to deduplicate.
+    // The pause doesn't keep the host from being ready. The host is unready only because of its
+    // other subscription, which needs PostgreSQL to deduplicate.
     restarted.wait_until(TIMEOUT, "the reason", || {
         get(&format!("{}/readyz", a.admin())).unwrap().text.contains("subscriptions-failed")
     });

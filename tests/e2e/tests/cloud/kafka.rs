@@ -1,4 +1,7 @@
 //! Runs the host with Kafka. The test sends and reads with Java's clients.
+//!
+//! A prefix such as `d_1_` in a test's name is the number of a rule in
+//! `docs/how-it-works/rules.md`. A "rehearsal" is a run of `pumphouse check --connect`.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -64,7 +67,8 @@ impl Broker for Kafka {
         self.proxy.network()
     }
 
-    /// The proxy can't tell Kafka's receives apart, so this counts the group's members instead.
+    /// The proxy can't recognize Kafka's receive requests, so this counts the consumer group's
+    /// members instead.
     fn open_receives(&self) -> u64 {
         let members = SERVER.call::<Vec<String>>(json!({ "do": "members", "group": self.topic }));
         block_on(members).map_or(0, |members| members.len() as u64)
@@ -175,6 +179,7 @@ fn a_loss_is_in_the_status_the_log_and_the_metrics() {
     kafka.stop_and_assert_empty(host);
 
     let ids = send(&kafka.topic, ["a", "b", "c"].map(|key| (key, done_after(0))));
+    // Delete the offsets 0 to 2. The host has handled offset 0, so two records are lost.
     block_on(SERVER.run(json!({ "do": "trim", "topic": kafka.topic, "before": 3 }))).unwrap();
     let host = env.spawn();
     host.wait_until_done(TIMEOUT, &ids[2..]);

@@ -1,4 +1,5 @@
-//! Checks the events that a function written for AWS Lambda gets from SQS and SNS.
+//! Checks the events that a function written for AWS Lambda gets from SQS and SNS. A "rehearsal" is
+//! a run of `pumphouse check --connect`.
 
 use std::time::Duration;
 
@@ -19,8 +20,8 @@ pumphouse_e2e::tests! {
     a_rehearsal_warns_if_the_visibility_timeout_gave_far_more_time: sqs,
 }
 
-/// A configuration whose handler gets Lambda events of the kind `trigger`. `source` is empty, or
-/// has more keys for `source.sqs` and starts with a comma.
+/// A configuration whose handler gets Lambda events of the kind `trigger`. `source` adds keys to
+/// `source.sqs`, as in `, topic = 'orders'`, and may be empty.
 fn config(sqs: &Sqs, trigger: &str, queue: &str, source: &str) -> String {
     format!(
         "{}{}lambda_trigger = '{trigger}'\n\
@@ -42,7 +43,7 @@ fn log_event() -> Value {
     json!({ "do": "lambda-event" })
 }
 
-/// A body that is a command for the guest, and looks like an SNS envelope.
+/// A body that looks like an SNS envelope, and also tells the test handler to log its event.
 fn envelope() -> Value {
     json!({ "do": "lambda-event", "Type": "Notification", "TopicArn": "other", "Message": "inner" })
 }

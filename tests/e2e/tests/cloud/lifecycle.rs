@@ -83,7 +83,8 @@ pub(crate) fn a_killed_host_loses_nothing<B: Broker>() {
     }
 }
 
-/// The host is idle for longer than the intervals of heartbeats and keep-alive pings.
+/// Leaves the host idle for 35 s, which is longer than the intervals of heartbeats and keep-alive
+/// pings. No receive may fail or time out meanwhile.
 pub(crate) fn an_idle_host_stays_connected<B: Broker>() {
     let broker = B::new();
     let env = broker.env();
@@ -111,8 +112,8 @@ pub(crate) fn idle_time() -> Option<Duration> {
 /// promptly. Each source has a separate host, because the requests for one source could keep the
 /// connection of another open.
 pub(crate) fn idle_minutes_log_nothing_and_delay_nothing<B: Broker>() {
-    /// The time for the first message after the idle period. It is far below the 80 s that we have
-    /// seen when a stream had broken unnoticed.
+    /// The time limit for handling the first message after the idle period. It is far below the 80
+    /// s that we have seen when a stream had broken unnoticed.
     const MAX_DELAY: Duration = Duration::from_secs(10);
     let broker = B::new();
     let start = |source: &&'static str| {
@@ -196,7 +197,8 @@ pub(crate) fn a_shutdown_releases_unfinished_messages<B: Broker>() {
 
     let start = Instant::now();
     host.begin_shutdown(Signal::TERM);
-    // A message on its way to a closing stream would have to wait for its lease.
+    // Send a message to each source that the host polls, and skip Pub/Sub's streams. A message that
+    // is pushed to a closing stream may never reach the host, which then can't release it.
     let polled = B::SOURCES.iter().filter(|source| !source.starts_with("stream"));
     unfinished.extend(polled.map(|source| broker.send(source, "c", &done())));
     assert_eq!(host.wait_exit(TIMEOUT), 0);
@@ -210,7 +212,8 @@ pub(crate) fn a_shutdown_releases_unfinished_messages<B: Broker>() {
     slow.iter().for_each(|id| assert_eq!(env.delivery_counts(id), [0]));
 }
 
-/// `provision = "validate"` is the default.
+/// Without `provision = "create"`, the default `"validate"` applies: the host creates no queues,
+/// and waits until they exist.
 pub(crate) fn validate_waits_until_the_queues_exist<B: Broker>() {
     let broker = B::new();
     let env = broker.env();
@@ -343,7 +346,8 @@ pub(crate) fn dead_letters_are_found_and_redriven_without_an_index<B: Broker>() 
     let recorded = ids(&["list", "--json"]);
     assert_eq!((recorded.len(), host.stop()), (count, 0));
 
-    // A host measures its destinations when it starts, and then only every 15 seconds.
+    // Restart the host to get current metrics. A host measures its dead-letter queues when it
+    // starts, and then only every 15 seconds.
     let host = env.start();
     host.wait_until(TIMEOUT, "the dead letters have a number and an age", || {
         let metrics = host.metrics();
@@ -352,6 +356,7 @@ pub(crate) fn dead_letters_are_found_and_redriven_without_an_index<B: Broker>() 
     });
     assert_eq!(host.stop(), 0);
 
+    // Delete the index, which is the host's own record of the dead letters in the broker's queues.
     for suffix in ["", "-wal", "-shm"] {
         let _ = std::fs::remove_file(env.path(&format!("state/dead-letters.db{suffix}")));
     }
@@ -368,8 +373,8 @@ pub(crate) fn dead_letters_are_found_and_redriven_without_an_index<B: Broker>() 
 }
 
 /// Checks that the host refuses to publish a redrive or a test message to a topic that has another
-/// reader, who would get the message too. `other_source` configures that reader: a source named
-/// `other` on the first source's topic, which a second host runs.
+/// reader, who would get the message too. A second host plays that reader. `other_source` is the
+/// line `source = …` of its subscription, and must name the topic of `B::SOURCES[0]`.
 pub(crate) fn assert_no_redrive_to_other_readers<B: Broker>(broker: &B, other_source: &str) {
     let env = env_with_test_messages(broker);
     let host = env.start();

@@ -54,8 +54,8 @@ fn main() -> std::process::ExitCode {
             tests_on!(pubsub::Pubsub),
             tests_on!(sqs::Sqs),
             tests_on!(redis::Redis),
-            // PostgreSQL skips some lifecycle tests. They are about long polls and heartbeats,
-            // which it doesn't have, or they take long and show nothing new.
+            // PostgreSQL skips some lifecycle tests. Some of those are about long polls and
+            // heartbeats, which it doesn't have. The others take long and show nothing new.
             tests_on!(
                 pgmq::Pgmq,
                 the_host_recovers_from_closed_slow_and_silent_connections,

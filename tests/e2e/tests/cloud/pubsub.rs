@@ -151,8 +151,8 @@ impl Pubsub {
     }
 }
 
-/// The host must not create a deleted Pub/Sub subscription again. The new one would lack the
-/// settings that the configuration can't describe, such as a filter.
+/// If somebody deletes a Pub/Sub subscription, the host must not create it again. The host's
+/// version would lack the settings that the configuration can't describe, such as a filter.
 fn the_host_waits_while_somebody_replaces_its_subscription() {
     let pubsub = Pubsub::new();
     let env = pubsub.env();
@@ -194,7 +194,7 @@ fn f_3_the_host_warns_once_if_a_subscription_has_no_dead_letter_policy() {
     pubsub.send("stream", "a", &json!({ "do": "defer" }));
     host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], 1);
     host.wait_until_settled(TIMEOUT);
-    // New streams cause no new warnings.
+    // Close the connections, so that the host opens new streams. It must not warn again.
     block_on(pubsub.network().disconnect());
     pubsub.assert_receiving(&host);
     pubsub.stop_and_assert_empty(host);
@@ -303,7 +303,7 @@ fn d_1_a_redrive_is_not_published_to_other_subscriptions() {
 /// If a source's topic is replaced, or a destination loses its subscription, messages get lost
 /// although no request fails. So the host must check for both, and report them as problems.
 ///
-/// The test also checks that a dead letter names the topic of its original.
+/// The test also checks that a dead letter names the topic that the message came from.
 fn changes_at_the_broker_become_problems_and_dead_letters_name_their_topic() {
     let pubsub = Pubsub::new();
     let mut config = pubsub.section() + &handler("10s");

@@ -119,11 +119,12 @@ fn take_headers(queue: &str) -> Value {
     serde_json::from_str(&pika(&code)).unwrap()
 }
 
-/// The test kills the host during each call of one message. Each kill also uses up a delivery of
-/// the other messages that the host had received, and RabbitMQ must not drop those.
+/// The test kills the host whenever it calls the handler with one particular message, the "killer".
+/// Each kill also uses up a delivery of the other messages that the host had received (the
+/// "neighbours"), and RabbitMQ must not drop those.
 ///
 /// This is the hardest case: `max_deliveries` is the highest that the queue's delivery limit
-/// allows, and the killing message has no id.
+/// allows, and the killer has no message id.
 fn c_17_a_message_that_kills_its_host_drops_no_neighbours() {
     let rabbitmq = Rabbitmq::new();
     let queue = rabbitmq.create_queue(&json!({ "x-delivery-limit": 5 }));

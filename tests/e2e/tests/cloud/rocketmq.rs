@@ -134,7 +134,8 @@ fn send(broker: &str, topic: &str, key: &str, body: &Value) -> String {
     block_on(remoting::send(broker, topic, QUEUES, message)).unwrap()
 }
 
-/// The host refreshes its routes twice a minute.
+/// Twice a minute, the host asks the name server which brokers have a topic. So it finds a new
+/// broker without a restart.
 fn the_host_finds_a_broker_that_joins() {
     let mut server = start(Setup::default().two_brokers());
     server.kill_broker(1);
@@ -159,7 +160,8 @@ fn a_running_host_needs_no_name_server() {
     let failures = host.log.with_message(RECEIVE_FAILED).len();
 
     server.kill_namesrv();
-    // Longer than the host uses a route before it refreshes it.
+    // The host asks the name server for a topic's brokers again after 30 s. Wait longer than that,
+    // so that such a request fails.
     sleep(Duration::from_secs(36));
     rocketmq.assert_receiving(&host);
     assert!(host.is_working(), "{}", host.status());
@@ -201,7 +203,7 @@ fn requests_are_signed_and_use_tls() {
         "[rocketmq]\naccess_key = \"pumphouse\"\nsecret_key.file = \"secret\"\n\
          tls = {{ ca_file = \"{certificate}\", cert_file = \"{certificate}\", key_file = \"{key}\" }}"
     );
-    // The proxy doesn't support TLS.
+    // Connect to the server directly, because the test's proxy doesn't support TLS.
     let config = rocketmq.config("10s", "").replace(&rocketmq.proxy.namesrv(), &server.namesrv());
     env.configure(&config.replace("[rocketmq]", &section));
 
@@ -255,8 +257,8 @@ fn assume_waits_for_missing_topics() {
     rocketmq.stop_and_assert_empty(host);
 }
 
-/// The lease is the handler's deadline plus ten seconds. After a crash, a message group waits no
-/// longer than this.
+/// The lease is the handler's deadline plus ten seconds. After a crash, the later messages of a
+/// FIFO message group wait only until that lease ends.
 fn requests_have_the_configured_namespace_and_lease() {
     let mut rocketmq = Rocketmq::new();
     let env = rocketmq.env();

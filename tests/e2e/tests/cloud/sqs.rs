@@ -297,6 +297,8 @@ fn d_3_forged_metadata_is_refused_although_the_file_names_no_native_policy() {
     let policy = json!({ "deadLetterTargetArn": target, "maxReceiveCount": 1 }).to_string();
     call(&a, "SetQueueAttributes", json!({ "Attributes": { "RedrivePolicy": policy } }));
 
+    // A sender of tenant `a` forges the metadata of a dead letter of tenant `b`. SQS then moves
+    // that message, with its metadata, to the dead-letter queue that both tenants share.
     let forged =
         json!({ "rejectionReason": "None", "rejectedBy": "b/b/work@0", "originalTopic": b });
     let attribute = json!({ "DataType": "String", "StringValue": forged.to_string() });
@@ -439,8 +441,8 @@ fn a_shared_dead_letter_queue_is_checked_once() {
     host.wait_until(TIMEOUT, "the check of the dead-letter queue", || lookups() > 2 * queues);
     assert_eq!(lookups(), 2 * queues + 1);
     assert_eq!(sqs.proxy.count("CreateQueue"), queues);
-    // The host also requests the depth of the dead-letter queue every few seconds. A check for each
-    // source would double the number.
+    // This count isn't exact, because the host also requests the depth of the dead-letter queue
+    // every few seconds. But checking that queue for each source would double the count.
     assert!(
         sqs.proxy.count("GetQueueAttributes") < queues + SOURCES / 2,
         "{:?}",

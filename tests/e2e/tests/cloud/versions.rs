@@ -81,7 +81,7 @@ fn every_host_gets_the_active_version_from_postgres() {
     host_a.wait_until(3 * TIMEOUT, "a deployment", || deploy(&a, TWO, &["--force"]).code == 0);
     host_b.wait_until(TIMEOUT, "the new version", || runs(&host_b, TWO));
 
-    // As after restoring a backup from before the first deployment.
+    // Erase the history of deployments, as restoring an old backup of the database would.
     let database = block_on(Postgres::connect(&url)).unwrap();
     block_on(database.batch_execute("DELETE FROM pumphouse.histories")).unwrap();
     host_b.kill();
@@ -147,7 +147,8 @@ fn commands_name_the_hosts_on_postgres_that_do_not_follow_them() {
     let output = deploy(&a, ONE, &[]);
     assert!(output.code == 1 && output.stderr.contains("remove `component`"), "{output:#?}");
 
-    // After a long outage, the store has no recent heartbeat of the other host.
+    // Simulate a long outage of PostgreSQL. Afterwards the last heartbeat of `host_b` is old,
+    // although that host may be alive. So a command must wait for it before giving up.
     host_b.signal(Signal::STOP);
     let crashed = Instant::now();
     postgres.crash();
@@ -206,7 +207,8 @@ fn a_client_that_disconnects_leaves_no_unused_component_in_postgres() {
     host.wait_until(TIMEOUT, "the version", || runs(&host, ONE));
 }
 
-/// A verdict on the canary needs four messages, and each host sees only two.
+/// Promoting or rolling back the canary needs four messages. Each host gets only two, so neither
+/// can decide by its own counts.
 fn hosts_on_postgres_add_up_their_counts_and_judge_a_canary_without_the_command() {
     let postgres = block_on(Postgres::start()).unwrap();
     let url = block_on(postgres.create_database()).unwrap();
@@ -311,9 +313,9 @@ fn a_host_that_missed_an_erasure_in_postgres_never_runs_the_erased_version() {
     );
     assert!(!early.for_handler(ORDERS, &["settings", "list"]).ok().stdout.contains("REGION"));
 
-    // A new tenant with the same name deploys a version, and only then does `late` return. A folder
-    // in the way keeps `late` from storing the new version. It must not fall back to the erased
-    // one.
+    // A new tenant with the same name deploys a version, and only then does `late` return. The test
+    // puts a folder at the new version's path, so that `late` can't store that version. `late` must
+    // not run the erased version instead.
     let _ = deploy(&early, TWO, &[]).ok();
     let file = format!("state/components/{ORDERS}/{}.wasm", digest(&guest(TWO)));
     fs::create_dir(late.path(&file)).unwrap();

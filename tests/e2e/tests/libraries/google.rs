@@ -35,7 +35,7 @@ pub(crate) fn compare_requests(project: &Path) {
     env.publish("jobs", &json!("hello"));
     expect_acks(&env, &host, 1);
     let requests = runtime.block_on(google.take_requests()).expect("the requests");
-    // The second call reuses the clients.
+    // Call the function again, to check that its clients still work when they are reused.
     env.publish("jobs", &json!("hello"));
     expect_acks(&env, &host, 2);
     assert_eq!(host.stop(), 0);

@@ -6,7 +6,7 @@ use pumphouse_e2e::root;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-/// Folders and titles, in the order of the page.
+/// Each language's folder and title, in the order of `docs/results/libraries.md`.
 const LANGUAGES: [(&str, &str); 4] =
     [("python", "Python"), ("javascript", "JavaScript"), ("go", "Go"), ("rust", "Rust")];
 
@@ -23,7 +23,8 @@ pub(crate) struct Language {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Library {
     pub(crate) name: String,
-    /// The name in the project's list of dependencies, if it isn't `name`. The table shows its version.
+    /// The name in the project's list of dependencies, if it isn't `name`. The table of results
+    /// shows that package's version.
     pub(crate) package: Option<String>,
     /// Whether the runtime or the build provides the library, so that the project doesn't choose its
     /// version.
@@ -31,8 +32,8 @@ pub(crate) struct Library {
     pub(crate) is_provided: bool,
     pub(crate) project: Option<String>,
     pub(crate) job: Option<String>,
-    /// How often the job runs. The test starts it with a message that has the library's name. Once
-    /// by default.
+    /// How often the job runs, once by default. The test starts each run with a message whose body
+    /// is the library's name.
     pub(crate) calls: Option<usize>,
     /// Whether the job runs again with `lambda_trigger = "sns"`.
     #[serde(default)]

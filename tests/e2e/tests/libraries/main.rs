@@ -1,5 +1,5 @@
-//! Builds handlers that use well-known libraries, and lets each library do its job against moto,
-//! httpbin and real servers. `tests/libraries/README.md` describes the projects.
+//! Builds handlers that use well-known libraries, and lets each library do its job against moto (an
+//! emulator of AWS), httpbin and real servers. `tests/libraries/README.md` describes the projects.
 //!
 //! `cargo xtask test --all` runs only the projects named `common`. `cargo xtask libraries` sets
 //! `PUMPHOUSE_ALL_LIBRARIES`, runs all, and writes `docs/results/libraries.md` if they pass. With

@@ -31,8 +31,9 @@ pub(crate) struct Attacker {
     pub(crate) name: &'static str,
     /// Additional lines for the configuration of its handler.
     pub(crate) keys: &'static str,
-    /// The number of calls with little memory before each burst of large ones. They make the host
-    /// expect little, so that it reserves too little for the large calls.
+    /// The number of calls with little memory before each burst of large ones. The host expects a
+    /// call to need as much memory as earlier ones, so it then reserves too little for the large
+    /// calls.
     small_calls: usize,
     large_call: fn() -> Value,
 }
@@ -41,9 +42,9 @@ fn fill(mib: u64, sleep_ms: u64) -> Value {
     json!({ "do": "fill", "mib": mib, "then": { "do": "sleep", "ms": sleep_ms } })
 }
 
-/// A script that publishes 10 MB. It sleeps first, so that all calls have started before any needs
-/// memory. It rejects in the end, because an ack would send the messages, and they would fill the
-/// disk.
+/// A script that publishes 10 MB. It sleeps first, so that all calls of a burst have started before
+/// any of them needs memory. It rejects in the end, because an ack would send the messages, and
+/// they would fill the disk.
 fn publish() -> Value {
     let keep = json!({ "do": "sleep", "ms": 3_000, "then": { "do": "reject" } });
     let publish =

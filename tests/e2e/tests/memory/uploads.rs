@@ -9,8 +9,9 @@ use pumphouse_e2e::{TIMEOUT, TestEnv, guest, run_within};
 
 pub(crate) const COMPILER_KILLED: &str = "compiler killed";
 
-/// `(module (memory 256) (data (i32.const 0) "a") (data (i32.const 0xf00000) "b"))`. As an image, its
-/// memory would take 15 MiB.
+/// `(module (memory 256) (data (i32.const 0) "a") (data (i32.const 0xf00000) "b"))`. It has only
+/// two bytes of data. But the engine stores a memory's initial content together with its gaps,
+/// which would take 15 MiB.
 const SPARSE_MEMORY: &[u8] = b"\0asm\x01\0\0\0\
     \x05\x04\x01\0\x80\x02\
     \x0b\x10\x02\0\x41\0\x0b\x01a\0\x41\x80\x80\xc0\x07\x0b\x01b";

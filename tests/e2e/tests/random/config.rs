@@ -19,10 +19,11 @@ pub(crate) const RETRY_WINDOW_SECONDS: i64 = 3;
 /// erased by prefix would damage the orders' tenant, and the run would fail.
 pub(crate) const TEMPORARY_TENANT: &str = "acm";
 
-/// What the operator has changed in the file so far.
+/// What the test's steps have changed in the configuration file so far.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Revision {
-    /// Seeds the limits, so each revision has different ones.
+    /// Counts the changes. It is the seed for the random limits, so each revision has different
+    /// limits.
     pub(crate) number: u64,
     pub(crate) renames: usize,
     pub(crate) has_temporary_tenant: bool,
@@ -39,7 +40,8 @@ impl Revision {
     }
 }
 
-/// The opposite of [`Revision::name_of`]. Also accepts the value of `rejectedBy`.
+/// The opposite of [`Revision::name_of`]: turns `acme/billing-2` into `billing`. Also accepts a
+/// dead letter's header `rejectedBy`.
 pub(crate) fn original_name(name: &str) -> &str {
     name.rsplit('/').next().unwrap().split(['-', '@']).next().unwrap()
 }
@@ -120,8 +122,8 @@ impl File<'_> {
         }
 
         // Each revision shortens the deadline by a millisecond, so that each file differs from the
-        // previous one. It can't lengthen it, because an existing subscription of Pub/Sub allows no
-        // longer deadline.
+        // previous one. A longer deadline could be refused, because it must fit into the ack
+        // deadline of an existing Pub/Sub subscription.
         let deadline = self.plan.deadline_seconds(handler) * 1_000 - self.revision.number;
         self.add(format!("limits.deadline = '{deadline}ms'\nlimits.cpu = '500ms'"));
         if self.random.random_bool(0.25) {

@@ -38,7 +38,8 @@ pub(crate) struct Evidence {
     pub(crate) journal: Journal,
 }
 
-/// What one process did with the background work that each successful call leaves.
+/// Each successful call leaves work in its instance, to be done after the call has returned. This
+/// records what one host process did with that background work.
 #[derive(Default)]
 pub(crate) struct BackgroundWork {
     pub(crate) done: usize,
@@ -58,7 +59,7 @@ pub(crate) struct History {
     /// The original comes first.
     pub(crate) messages: Vec<Message>,
     pub(crate) calls: Vec<Call>,
-    /// The calls that were about to acknowledge.
+    /// The calls that logged their success, which the handler does just before it returns an ack.
     pub(crate) successes: Vec<Call>,
     /// The calls that have seen their own commit succeed.
     pub(crate) own_commits: Vec<Call>,
@@ -115,8 +116,8 @@ impl Call {
     }
 }
 
-/// How many batches have failed for a cause outside the handler's code. That can happen after their
-/// last log line, so they look successful.
+/// How many batches have failed for a cause outside the handler's code. That can happen after the
+/// handler has logged its success, so such a batch looks successful in the log.
 fn late_batches(log: &Log) -> usize {
     let failures = log.with_message("batch failed; its messages run alone");
     failures
@@ -174,12 +175,14 @@ impl Evidence {
     }
 
     /// Whether any handler may have had a fault with this call's message. A call can miss its
-    /// deadline before its first log line, and then only the time connects the two.
+    /// deadline before its first log line, and the fault's log line then doesn't quote the message.
+    /// So such a fault counts if it happened between the message's sending and `call`.
     pub(crate) fn has_failed_call(&self, call: &Call) -> bool {
         let number = format!(r#""number":{},"#, call.number);
         let life = Period { from: self.messages[call.number].sent_at, to: call.time() };
         self.failed_calls.iter().any(|line| match line.field("last_logs") {
-            // A refused commit is an `error` without log lines.
+            // Leave out the fault `error`. Without log lines, it means that the database refused a
+            // commit.
             "" => line.field("fault") != "error" && life.contains(line.at()),
             logs => logs.contains(&number),
         })
@@ -248,7 +251,8 @@ impl Evidence {
             let stops = log.with_message("pumphouse stopped");
             let is_clean = stops.iter().any(|line| line.flag("clean"));
             if is_clean && count("worker failed") == 0 {
-                // A call can fail between its last log line and its answer.
+                // A call can log its background work and then fail before it answers. Such work
+                // doesn't count as lost.
                 let failures = log.with_message("handler failed");
                 background.lost.retain(|call| !failures.iter().any(|line| call.is_quoted_in(line)));
                 background.aborted = count("call will be repeated") + late_batches(&log);
@@ -305,8 +309,9 @@ impl Evidence {
         self.wrong_accounts = ledger.texts(WRONG_ACCOUNTS);
     }
 
-    /// Adds the leases and marks that the shared store has recorded. Does nothing unless each
-    /// deduplication key keeps one row for the whole run, so that its history is complete.
+    /// Adds the leases and marks that the shared store has recorded. Does nothing in runs in which
+    /// keys expire, a handler is renamed or the store is emptied, because a key's history is
+    /// incomplete there.
     fn add_key_changes(&mut self, run: &Run<'_>) {
         const CHANGES: &str =
             "SELECT concat_ws(' ', encode(key, 'hex'), kind, host) FROM history ORDER BY id";

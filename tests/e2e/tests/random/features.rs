@@ -87,8 +87,9 @@ pub(crate) enum RetryLimit {
 }
 
 impl Features {
-    /// Chooses the features at random. A given `broker` replaces the random one, so adding a broker
-    /// to the test doesn't change what a seed means for the others.
+    /// Chooses the features at random. If `broker` is given, it replaces the randomly chosen
+    /// broker. So a seed with a given broker keeps its meaning when another broker is added to the
+    /// test.
     pub(crate) fn choose(
         seed: u64,
         broker: Option<&'static BrokerKind>,

@@ -15,7 +15,8 @@ pub(crate) enum Effect {
     Interrupts,
     /// A worker of the orders' tenant may fail, and its calls with it. The host loses nothing.
     FailsWorker,
-    /// A host may miss changes, and go on with leases that it has lost.
+    /// A host may be cut off for a while. It may miss changes, and go on with leases that it has
+    /// lost.
     Isolates,
     /// The store may forget which messages were handled (their marks), and which handlers have
     /// finished a message.
@@ -105,7 +106,7 @@ pub(crate) struct Restart {
     pub(crate) is_clean: bool,
 }
 
-/// A command that may have made a version active, or a canary.
+/// A command that may have activated a version, or started it as a canary.
 #[derive(Debug)]
 pub(crate) struct HandlerChange {
     pub(crate) handler: &'static str,
@@ -125,7 +126,8 @@ pub(crate) struct Redriven {
 
 #[derive(Default)]
 pub(crate) struct Journal {
-    /// When all hosts were first working. Earlier messages are the backlog of existing queues.
+    /// When all hosts were first working. Messages that were sent earlier were waiting in their
+    /// queues when the hosts started.
     pub(crate) ready_at: Timestamp,
     pub(crate) steps: Vec<StepRecord>,
     pub(crate) restarts: Vec<Restart>,

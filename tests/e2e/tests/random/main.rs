@@ -1,4 +1,5 @@
-//! Checks that no message is lost where features meet. `README.md` in this folder explains the test.
+//! Runs hosts with random combinations of features, commands and faults, and checks that no message
+//! is lost. `README.md` in this folder explains the test.
 #![allow(
     missing_docs,
     clippy::expect_used,

@@ -46,8 +46,8 @@ impl Plan {
         });
         let mut rounds: Vec<_> = rounds.collect();
 
-        // The following choices draw their random numbers last, so that they don't change what else
-        // a seed means.
+        // Add new random choices at the end. An earlier draw would shift all later ones, and so
+        // change what each known seed means.
         //
         // A handler that deletes its message can't use the event for SNS, because only the event
         // for SQS has a receipt handle.
@@ -114,10 +114,10 @@ impl Plan {
     }
 
     pub(crate) fn deadline_seconds(&self, handler: &str) -> u64 {
-        // Deadlines are short, because a killed host's messages come back only ten seconds after
-        // them. Two steps need a long one: `reload-during-slow-call` for its slow call, and
-        // `long-freeze` so that a frozen call survives and tries to finish with a lease that it has
-        // lost.
+        // Deadlines are short, because a killed host's messages come back only after their lease,
+        // which is the deadline plus ten seconds. Two steps need a long deadline.
+        // `reload-during-slow-call` has a slow call. In `long-freeze`, a call must survive the
+        // freeze, and then try to finish with a lease that it has lost.
         let has_slow_calls = match handler {
             "sibling" => self.has("reload-during-slow-call"),
             "billing" => self.has("long-freeze"),

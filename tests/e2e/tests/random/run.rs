@@ -30,7 +30,8 @@ use crate::steps::{self, Step};
 /// A round sends its orders in this many parts, one in each tick.
 const TICKS: usize = 6;
 const TICK_MS: u64 = 250;
-/// The next round starts when the backlog is at most this, or two rounds' orders if that is more.
+/// The next round starts when at most this many orders are waiting. Large runs allow more: twice
+/// the orders of one round.
 const MAX_BACKLOG: usize = 300;
 
 /// The memory limit of a host in runs with `short-memory`. It has room for about four calls that

@@ -25,7 +25,8 @@ pub(crate) struct Message {
     pub(crate) body: Body,
     /// The number of the message that this one duplicates, or else its own.
     pub(crate) original: usize,
-    /// The value of [`KEY_HEADER`]. Differs from `original` if the message reuses an expired key.
+    /// The deduplication key, which is sent in [`KEY_HEADER`]. It equals `original`, unless the
+    /// message reuses an earlier message's expired key.
     pub(crate) key: usize,
     pub(crate) ordering_key: Option<String>,
     /// Just before the request to the broker.
@@ -114,7 +115,8 @@ impl Sender {
     /// Sends new orders with the deduplication keys of the latest good orders. Call it only after
     /// `deduplicate.ttl` has passed, so that the host must handle the new orders.
     pub(crate) fn reuse_keys(&mut self, broker: &dyn Broker) {
-        // Earlier orders get no more duplicates, which would compete for those keys.
+        // Empty `self.orders`, so that the earlier orders get no more duplicates. A duplicate would
+        // have the same key as one of the new orders, and the host would skip one of the two.
         let earlier = Vec::from_iter(self.orders.drain(..).map(|number| &self.messages[number]));
         let is_good = |key: &usize| {
             earlier.iter().filter(|it| it.key == *key).all(|it| it.body.failures.is_empty())
@@ -166,6 +168,7 @@ impl Sender {
     fn new_order(&mut self) -> Message {
         let mut order = self.new_message(Queue::Orders);
         order.body.sleep_ms = one_of(&mut self.random, &[0, 0, 0, 0, 0, 10, 30, 100]);
+        // Orders 0 and 1 of each hundred take the same two locks in opposite order.
         order.body.may_deadlock = order.body.number % 100 < 2;
 
         if let Some(original) = self.choose_original() {

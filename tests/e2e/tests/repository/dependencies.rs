@@ -259,7 +259,7 @@ pub(crate) fn files_in(directory: &Path) -> Vec<PathBuf> {
     paths.flat_map(|path| if path.is_dir() { files_in(&path) } else { vec![path] }).collect()
 }
 
-/// Comments may use a broker as an example.
+/// Checks only code, because comments may name a broker as an example.
 #[test]
 fn shared_code_names_no_cloud_broker() {
     let host = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../host");

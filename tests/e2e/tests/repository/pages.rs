@@ -10,7 +10,8 @@ use pumphouse_e2e::root;
 #[test]
 fn every_link_leads_to_a_file_and_its_heading() {
     let mut broken = Vec::new();
-    // The links in `texts` are checked in the pages that are generated from them.
+    // Skip the files in folders named `texts`. Other pages are generated from them, and the links
+    // are checked there.
     for page in pages().iter().filter(|page| !page.path.contains("/texts/")) {
         for link in links(&page.text) {
             if resolve(&page.path, &link).is_none() {

@@ -20,7 +20,7 @@ const ONLY_DELIVERY_FAILED: &str = "max_deliveries reached: delivery 1 of 1 fail
 pub(crate) struct HandlerSide<'a> {
     env: &'a TestEnv,
     host: Option<Host>,
-    /// How many messages each subscription has got.
+    /// How many messages the test has published to each subscription.
     delivered: HashMap<String, u64>,
 }
 
@@ -103,10 +103,10 @@ impl Side for HandlerSide<'_> {
     }
 }
 
-/// The name of the subscription and handler that run a case. Each `lifecycle` case has its own, so
-/// that it keeps its instance between messages. Other cases share them by topic, which is the part
-/// of the name before the dot. One subscription for all would be simpler, but `peek` shows only 100
-/// results.
+/// The name of the subscription and handler that run a case. A case whose name starts with
+/// `lifecycle` gets a separate subscription, so that it keeps its instance between messages. Other
+/// cases share one if their names are equal up to the first dot. One subscription for all would be
+/// simpler, but `peek` shows only 100 results.
 fn subscription_of(case: &str) -> String {
     let topic = case.split('.').next().unwrap_or(case);
     let name = if is_lifecycle(case) { case } else { topic };

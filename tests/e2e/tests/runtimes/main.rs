@@ -1,4 +1,5 @@
-//! Runs the same cases in a handler and in the real runtime, and checks that each verdict is the one
+//! Runs the same cases in a handler and in the real runtime (Node, CPython or Go). A case is a
+//! small function, and its verdict says whether both behaved the same. Each verdict must be the one
 //! in `docs/results/runtimes.md`. `tests/runtimes/README.md` describes the cases.
 //!
 //! `cargo xtask test --all` runs only the projects in `cases/`. `cargo xtask runtimes` sets

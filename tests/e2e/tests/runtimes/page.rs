@@ -66,7 +66,7 @@ fn section_of(project: &Project) -> &'static str {
     }
 }
 
-/// A row's first cell is the case's name after this prefix.
+/// The text that comes before the case's name in a row's first cell, such as `ajv: `.
 fn prefix_of(project: &Project) -> String {
     if project.suite == Suite::Cases { String::new() } else { format!("{}: ", project.name) }
 }

@@ -33,8 +33,9 @@ pub(crate) struct RealSide {
 }
 
 impl RealSide {
-    /// Installs the runtime and the project's packages, or compiles the project. Only npm writes
-    /// into the project's folder, so that the handler gets the same packages.
+    /// Installs the runtime and the project's packages, or compiles the project. npm installs into
+    /// the project's folder, so the handler's build later uses the same packages. pip and Go write
+    /// outside that folder.
     pub(crate) fn prepare(language: Language, folder: &Path, servers: &Servers) -> Self {
         let run_or_panic = |command: &mut Command| {
             let _ = run_within(BUILD_TIMEOUT, command.current_dir(folder), "").ok();

@@ -107,7 +107,8 @@ impl Route {
     }
 
     /// Sends the request with `expect: 100-continue`, and sends the body only if the host asks for
-    /// it. The host asks when it begins to read, so the answer shows whether it has read the body.
+    /// it. The host asks only when it begins to read the body, which is how the test learns
+    /// `has_read_body`.
     fn send_with(&self, env: &TestEnv, token: &str, header: &str, body: &str) -> Answer {
         let mut stream = TcpStream::connect(("127.0.0.1", env.port())).unwrap();
         stream.set_read_timeout(Some(TIMEOUT)).unwrap();

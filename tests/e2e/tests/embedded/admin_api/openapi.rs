@@ -18,8 +18,8 @@ pumphouse_e2e::tests! {
 const TOOL_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The configuration of Schemathesis. Its parameters are names that exist, so that requests get
-/// further than "not found". Dead-letter jobs wait for each other, so a longer `wait_ms` would only
-/// slow the test down.
+/// further than "not found". `wait_ms` is how long a request waits for its redrive, discard or
+/// scan. It is short, because these wait for each other and would slow the test down.
 const SCHEMATHESIS_TOML: &str = r#"
 [parameters]
 "path.queue" = "dead"

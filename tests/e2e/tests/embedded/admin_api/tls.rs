@@ -60,8 +60,8 @@ fn on_linux_only_the_same_machine_may_use_plain_http() {
     let _host = env.start();
     let _ = env.command("status", &[]).ok();
 
-    // Connect from 127.0.0.2. The host takes a client whose address differs from its own for
-    // another machine.
+    // Connect from 127.0.0.2 to 127.0.0.1. The two addresses differ, so the host treats the client
+    // as another machine.
     let client = socket(AddressFamily::INET, SocketType::STREAM, None).unwrap();
     bind(&client, &SocketAddr::from(([127, 0, 0, 2], 0))).unwrap();
     connect(&client, &SocketAddr::from(([127, 0, 0, 1], env.port()))).unwrap();

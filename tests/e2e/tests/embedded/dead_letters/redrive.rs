@@ -66,7 +66,8 @@ fn kills_during_a_redrive_lose_no_dead_letter() {
     poison(&env, &host, &Vec::from_iter(bodies));
     let redrive = || env.pumphouse(&["dead-letters", "redrive", "--all"]);
     for _ in 0..KILLS {
-        // The rate ensures that dead letters are left for the last kill.
+        // Limit the rate, so that the early rounds don't redrive all dead letters before the last
+        // kill.
         let mut command = redrive();
         command.args(["--rate", "200"]).stdout(Stdio::null()).stderr(Stdio::null());
         let mut command = command.spawn().unwrap();
@@ -190,7 +191,7 @@ fn dead_letters_can_be_saved_redriven_and_discarded_on_a_full_disk() {
         disk.fill();
         std::thread::scope(|scope| {
             let running = scope.spawn(|| env.dead_letters(command).ok());
-            // Another program takes a little of any space that becomes free.
+            // Simulate another program, which keeps trying to write a small file to the full disk.
             while !running.is_finished() {
                 let _ = fs::write(disk.path().join("other"), "x");
                 std::thread::sleep(Duration::from_millis(1));
@@ -445,8 +446,8 @@ fn the_configuration_pauses_a_subscription_without_costing_a_delivery() {
     env.configure(&work("paused = false"));
     host.wait_until_done(TIMEOUT, &[first]);
 
-    // This time the pause comes while the host has an open receive, which must not take the next
-    // message.
+    // This time the pause comes while the host's request for messages is already waiting. That
+    // request must not take the next message.
     let _ = run(&mut env.pumphouse(&["pause", "work"]), "").ok();
     let second = env.publish("work", &done());
     let _ = run(&mut env.pumphouse(&["resume", "work"]), "").ok();

@@ -43,8 +43,8 @@ fn only_a_rollback_activates_a_version_that_takes_no_batches() {
     assert_line(&shown(), &[&ids[0], "batch of 2 ack"]);
     assert_line(&shown(), &[&ids[1], "batch of 2 reject"]);
 
-    // A redriven message runs alone. If it joined a batch, it would wait a minute for a second
-    // message.
+    // A redriven message gets a separate call. If it joined a batch, it would wait a minute for a
+    // second message.
     assert!(env.dead_letters(&["redrive", &ids[1]]).ok().stdout.ends_with("1 handled\n"));
     assert_eq!(host.metrics().sum("pumphouse_batch_size_count", &[]), 1.0);
 

@@ -108,7 +108,7 @@ fn a_bad_canary_is_rolled_back_with_its_error_and_makes_no_dead_letter() {
         assert_fails(&deploy(&env, "secrets", options), "add --force");
     }
 
-    // The next canary starts with new counts, although it has the same digest.
+    // Try the same component as a canary again. Its earlier failures must not count against it.
     let output = deploy(&env, "secrets", "--canary 100% --min-time 1s --min-messages 0 --force");
     assert!(output.ok().stdout.contains("promoted"));
     assert!(handler(&host)["canary_error"].is_null());
@@ -176,7 +176,8 @@ fn a_canary_that_fixes_a_failing_version_advises_a_plain_deployment() {
         env.command("status", &[]).stdout.contains("OLDEST UNFINISHED MESSAGE")
     });
 
-    // On a busy machine, the command may time out before it has seen enough failures.
+    // The command gives its advice only after it has seen enough failures. On a busy machine it may
+    // time out first, so end that canary and try again.
     host.wait_until(TIMEOUT, "the advice", || {
         let output = deploy(&env, ONE, "--canary 50% --min-time 1s --timeout 2s --force");
         let has_advice = output.stderr.contains("deploy it without --canary");

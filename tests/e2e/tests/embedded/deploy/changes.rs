@@ -53,7 +53,8 @@ impl Setup {
             fs::write(env.path(name), component).unwrap();
         }
 
-        // Compiling must take time, as it does for users.
+        // Start with an empty compile cache, so that a new version takes time to compile, as it
+        // does for users.
         env.use_separate_compile_cache();
         let host = env.spawn();
         host.wait_until(3 * TIMEOUT, "the start", || host.readiness() == 200);
@@ -223,8 +224,8 @@ fn a_file_and_its_configuration_become_active_together() {
     let setup = Setup::new(&handler("OLD"));
 
     // Replace the file first, and the configuration a little later. The new code must not run with
-    // the old settings. Only the first change needs a compilation; in later rounds the code is
-    // cached, and so could be ready before the reload.
+    // the old settings. The later rounds are the hard ones: their code is already compiled, so it
+    // could be ready before the configuration changes.
     for name in ["NEW", "OLD", "NEW", "OLD"] {
         setup.with_traffic(|| {
             setup.env.deploy("orders.wasm", &setup.env.path(&format!("{name}.wasm")));

@@ -81,7 +81,8 @@ fn warnings(host: &Host, name: &str) -> usize {
 fn assert_reported(env: &TestEnv, host: &Host, name: &str) {
     wait_for_condition(host, name, "waiting");
     let file = format!("{name}.wasm");
-    // Some problems are found only after compiling.
+    // Wait for the problem, because the host finds some problems only after it has compiled the
+    // file.
     host.wait_until(TIMEOUT, "the problem", || {
         host.status_of("subscriptions", name)["problem"].to_string().contains(&file)
     });
@@ -122,8 +123,9 @@ fn a_bad_component_at_the_start_delays_only_its_own_messages() {
     assert_eq!(host.stop(), 0);
 }
 
-/// The rest of the new configuration applies. A running handler keeps its version but gets its new
-/// limits. A rejected component is loaded after its limit is raised.
+/// A reload meets three bad components, and must still apply the rest of the configuration. The
+/// files of `before` and `half` are cut off; `before` is already running, and keeps its old
+/// version. `large` exceeds its memory limit, and loads once that limit is raised.
 fn a_bad_component_at_a_reload_delays_only_its_own_messages() {
     let env = TestEnv::new(&tenants(&["before"]));
     repair(&env, "before");

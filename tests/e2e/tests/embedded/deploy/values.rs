@@ -18,7 +18,8 @@ const KEY: &str = "0123456789abcdef0123456789abcdef";
 const NEW_KEY: &str = "fedcba9876543210fedcba9876543210";
 const SECRET: &str = "the-tenants-secret";
 
-/// The handler rejects the message `length` with the length of the secret `token`.
+/// The handler answers by rejecting, so its answers are the errors of the dead letters in
+/// `answers`. For the body `length`, the answer is the length of the secret `token`.
 const CONFIG: &str = r#"
 [tenants.acme.handlers.orders]
 component = "{guests}/secrets.wasm"

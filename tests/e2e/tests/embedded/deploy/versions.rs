@@ -207,7 +207,7 @@ fn the_history_has_the_commit_of_a_build_but_not_of_a_file() {
     shell(&env, env.path(""), "pumphouse new orders --lang c");
     let run =
         |script: &str| shell(&env, env.path("orders"), &format!("{exports}; {script}")).stdout;
-    // Ignores the settings of the user who runs the test.
+    // Run Git with an empty environment, so that it ignores the user's own Git settings.
     let git = |arguments: &str| run(&format!("env -i PATH=\"$PATH\" git {arguments}"));
 
     git("init");

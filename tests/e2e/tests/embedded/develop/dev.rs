@@ -72,6 +72,8 @@ fn saving_replaces_the_handler_and_sends_the_last_message_again() {
     save(&env, "handler.c", HANDLER);
     dev.expect("#2 a\n  │ version 1 got 0 headers\n  ✓ ack");
 
+    // None of these files may start a build. Editors write the first four; Vim creates `4913` to
+    // test whether it may write in a folder.
     for name in ["handler.c~", ".handler.c.swp", "#handler.c#", "4913", "orders.wasm", "dev.log"] {
         save(&env, name, "");
     }

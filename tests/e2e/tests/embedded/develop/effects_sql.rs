@@ -61,7 +61,8 @@ fn local_commands_commit_only_if_asked_and_fail_as_a_commit_would() {
     let unreachable = invoke(&env, &insert, &[&grants[..], &["--commit"]].concat());
     assert!(unreachable.stderr.contains("grants.publish.next"), "{unreachable:?}");
 
-    // The second case would violate the constraint if the first one had committed.
+    // Write two test cases that insert the same note. If `test` committed the first, the second
+    // would violate the unique constraint.
     fs::create_dir(env.path("test-cases")).unwrap();
     for name in ["test-cases/a.toml", "test-cases/b.toml"] {
         fs::write(
@@ -86,7 +87,8 @@ fn local_commands_commit_only_if_asked_and_fail_as_a_commit_would() {
 
     let mut ignored = sql("SELECT 1 / 0", &[], &ack);
     ignored["ignore_error"] = true.into();
-    // The server's text for a wrong value may quote a secret, so the host shows only its code.
+    // For a division by zero, expect only the SQLSTATE. PostgreSQL's errors about wrong values may
+    // quote a secret, so the host leaves out their text.
     for (script, error) in [(&insert, "duplicate key"), (&ignored, "SQLSTATE 22012")] {
         let output = invoke(&env, script, &["--database", "env:URL"]);
         assert_eq!(output.code, 1, "{output:?}");

@@ -10,8 +10,8 @@ use pumphouse_e2e::{Output, TIMEOUT, TestEnv, binary, run_within, shared_user_ca
 
 use crate::support::snapshots::{JAVASCRIPT, PYTHON};
 
-// The first two tests start first, because the tests of the documentation's pages wait for the
-// interpreter snapshots that they build (see `support/snapshots.rs`).
+// Python and JavaScript come first. Their builds make interpreter snapshots, which the tests of the
+// documentation's pages wait for (see `support/snapshots.rs`).
 pumphouse_e2e::tests! {
     a_new_python_project_builds_and_runs: python,
     a_new_javascript_project_builds_and_runs: javascript,
@@ -117,8 +117,8 @@ fn a_new_javascript_project_builds_and_runs() {
     let printed = rebuild("export { handler } from 'fast';");
     assert!(printed.starts_with("error: fast is a native addon; "), "{printed}");
 
-    // A library whose own import is missing can't be bundled. That fails the build, because the
-    // handler's import of the library isn't optional.
+    // The library `incomplete` imports a package that isn't installed, so it can't be bundled. The
+    // handler imports that library unconditionally, so the build must fail.
     fs::create_dir_all(env.path("orders/node_modules/incomplete")).unwrap();
     fs::write(env.path("orders/node_modules/incomplete/index.js"), "import 'absent';").unwrap();
     let printed = rebuild("import 'incomplete'; export const handler = () => {};");

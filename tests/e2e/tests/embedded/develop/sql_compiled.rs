@@ -53,8 +53,9 @@ fn handlers_in_rust_go_and_c_use_sql() {
         assert_eq!(take_notes(), expected_notes, "{language} {check}");
     }
 
-    // Both `overlap` and `error` write outside a transaction and then fail, so the host rolls back
-    // what looked committed to them. It must warn about that only once.
+    // In the checks `overlap` and `error`, the handler writes outside a `sql.Tx` and then fails.
+    // The write looks committed to the handler, but the host rolls back the whole call. The host
+    // must warn about that only once.
     host.wait_until(TIMEOUT, "the warning", || warnings() > 0);
     assert_eq!(warnings(), 1);
     host.stop();

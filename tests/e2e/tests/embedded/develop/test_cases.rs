@@ -363,8 +363,8 @@ fn a_dead_letter_becomes_a_case_with_the_same_message() {
     let difference = "expected: ack\n      actual:   reject (unacceptable)";
     assert!(section(&unfixed, "text").contains(difference), "{unfixed:#?}");
 
-    // The guest `conformance` acknowledges both messages. Then make each case fail, because only a
-    // failed case shows the log, and so the message that the guest got.
+    // The guest `conformance` acknowledges both messages. Its log says which message it got, but
+    // `test` shows the log only for a failed case. So afterwards, make each case fail.
     assert!(test(&env, "conformance", &[]).ok().stdout.ends_with("\n2 passed, 0 failed\n"));
     for (name, id, bytes) in [("text", &ids[0], text.len()), ("binary", &ids[1], 2)] {
         write_case(&env, name, &read(name).replace("\"ack\"", "\"defer\""));

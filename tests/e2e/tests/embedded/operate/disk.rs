@@ -68,8 +68,9 @@ fn a_full_disk_refuses_publishing_and_loses_nothing() {
     assert_eq!(host.stop(), 0);
 }
 
-/// The host keeps reserve files for a full disk, and they take half of this one. With so little
-/// space left, the host must still handle messages, but store none of the handler's log lines.
+/// The host reserves space in files that it can delete when the disk is full. Those files take half
+/// of this test's disk. With so little space left, the host must still handle messages, but store
+/// none of the handler's log lines.
 fn log_lines_leave_the_last_space_to_messages() {
     let env = TestEnv::new(&work(""));
     let disk = SmallDisk::mount(&env.path("state"), "24m");
@@ -78,7 +79,7 @@ fn log_lines_leave_the_last_space_to_messages() {
     let mut host = env.spawn_through(&disk.nsenter());
     host.wait_ready();
     host.wait_until_done(TIMEOUT, &[env.publish("work", &done())]);
-    // Stop the host first, because that is when it would write any log lines that are still
+    // Stop the host first, because a stopping host would store any log lines that are still
     // buffered.
     assert_eq!(host.stop(), 0);
 

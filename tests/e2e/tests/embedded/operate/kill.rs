@@ -63,9 +63,9 @@ fn counts_delays_and_order_survive_a_kill() {
     for id in &all {
         let calls: Vec<_> = calls.iter().filter(|call| call.id == *id).collect();
         assert!(calls.is_sorted_by(|a, b| a.count < b.count), "{calls:?}");
-        // Check the delay only if the handler asked for it and the broker stored it. A kill before
-        // the first call skips the delivery that defers. A kill between that call and its
-        // settlement loses the delay, so the broker delivers the message as soon as it is back.
+        // Check the delay only if the handler asked for it and the broker stored it. The handler
+        // defers only at the first delivery, which a kill may use up without a call. And a kill
+        // right after that call may come before the broker has stored the delay.
         if deferred.contains(id) && settled.contains(id) && calls[0].count == 0 {
             assert!(calls[1].since(calls[0]) >= Duration::from_millis(3_900), "{calls:?}");
         }
@@ -97,8 +97,8 @@ fn assert_order(env: &TestEnv, ids: &[String]) {
 
 /// A kill may come after the host has stored a dead letter (a copy) but before it has removed the
 /// original. It may also come after the host has marked a message as handled but before it has
-/// acknowledged it. The message is then delivered again, and the existing dead letter or mark is
-/// recognised (rules C-9, C-19 and S-5).
+/// acknowledged it. In both cases the message is delivered again. It must not become a second dead
+/// letter, and must not be lost (rules C-9, C-19 and S-5).
 fn kills_during_rejection_and_deduplication_lose_nothing() {
     let env = TestEnv::new(&work(
         "concurrency = 8\ndead_letter = { embedded.queue = \"dead\" }\ndeduplicate = {}\nretry = { backoff = \"100ms\" }",
@@ -158,7 +158,7 @@ fn a_second_host_on_the_same_state_directory_waits_for_the_first() {
 }
 
 fn on_linux_a_killed_worker_is_replaced_and_a_killed_host_leaves_none() {
-    // The deadline must not end the call first.
+    // Use a long deadline, so that the hanging call still runs when the test kills its worker.
     let env = TestEnv::new(&work("retry.backoff = \"0s\"").replace("\"2s\"", "\"2m\""));
     let host = env.start();
     let ids = env.publish_all("work", &[], &[hang_once()]);

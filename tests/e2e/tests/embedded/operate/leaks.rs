@@ -22,8 +22,9 @@ const SAMPLES: usize = 3;
 /// freed memory.
 const MAX_GROWTH: u64 = 10 << 20;
 
-/// Each round sends messages that end in every way, and restarts the subscription with a reload.
-/// The lowest measurement of the last rounds must not exceed that of the rounds before.
+/// Each round sends messages with each outcome and with faults, and restarts the subscription with
+/// a reload. The test compares the lowest measurement of the last three rounds with the lowest of
+/// the three before them.
 fn on_linux_a_busy_host_leaks_neither_memory_nor_files() {
     let env = TestEnv::new(&configuration(1));
     let host = env.start();

@@ -52,7 +52,7 @@ fn a_shutdown_finishes_short_calls_and_aborts_long_ones() {
     check_shutdown(&env, env.start());
 }
 
-/// The kernel ignores signals to process 1 unless the process handles them.
+/// In a container the host is process 1, which gets only the signals that it has handlers for.
 fn the_host_shuts_down_as_process_1() {
     let env = setup("12s");
     let mut unshare = vec!["unshare", "--pid", "--fork", "--mount-proc", "--kill-child"];
@@ -79,7 +79,7 @@ fn a_second_signal_aborts_running_calls() {
     }
 }
 
-/// A signal during the start also leads to exit code 0.
+/// The second part checks that a signal during the start also leads to exit code 0.
 fn an_idle_host_does_not_wait_for_the_shutdown_timeout() {
     let env = setup("1h");
     let host = env.start();

@@ -86,8 +86,8 @@ fn start_and_continue(env: &TestEnv, kind: &str) -> Host {
     assert_eq!(caller.unwrap().status, 200);
 
     // Two recorded messages are unfinished. One waits in the paused subscription, behind a
-    // duplicate that the host must skip. The other has two handlers, and needs only the second. A
-    // handler logs "repeated" if the host repeats finished work.
+    // duplicate that the host must skip. The other has two handlers, of which the first has already
+    // finished. A handler logs "repeated" if the host repeats finished work.
     let _ = env.command("resume", &["orders"]).ok();
     host.wait_until(TIMEOUT, "both messages", || env.done_ids().len() >= 2);
     let _ = env.dead_letters(&["redrive", "--all"]).ok();
@@ -225,8 +225,9 @@ pub(crate) mod shared {
         restore_file(&env, "shared", BROKER_FILE);
         let host = start_and_continue(&env, "shared");
 
-        // The recorded mark of order 1 contains the event that its handler published. A duplicate
-        // of the order makes the host publish that event again, with the same idempotency key.
+        // The recorded database says that order 1 was handled. That record (its mark) contains the
+        // event that the handler published. A duplicate of the order must make the host publish
+        // that event again, with the same idempotency key.
         env.publish_with("ledger", &["--header", "order=1"], &done());
         host.wait_until(TIMEOUT, "the mark's message", || env.peek("events").len() == 2);
         let events = env.peek("events");

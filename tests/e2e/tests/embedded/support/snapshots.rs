@@ -1,10 +1,11 @@
 //! Shares the snapshots of the interpreters between projects. A snapshot is the component with an
 //! initialized Python or JavaScript interpreter that `pumphouse build` makes for a project.
 //!
-//! No two builds make the same snapshot, so a host compiles each one again, which takes a minute
-//! for Python. To save that time, only the tests of `pumphouse new` build from nothing. The tests
-//! of the documentation's pages copy the resulting snapshots into their projects. A build still
-//! checks that a snapshot fits its project, and replaces it otherwise.
+//! Each build makes a snapshot with different bytes, so a host can't reuse the compiled code of
+//! another build. Compiling takes a minute for Python. To save that time, only the tests of
+//! `pumphouse new` build from nothing. The tests of the documentation's pages copy the resulting
+//! snapshots into their projects. A build still checks that a snapshot fits its project, and
+//! replaces it otherwise.
 
 use std::fs::{self, File};
 use std::io::Write;

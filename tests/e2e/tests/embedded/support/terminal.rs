@@ -104,8 +104,8 @@ impl<'a> Terminal<'a> {
             .iter()
             .any(|start| expected.iter().any(|line| line.starts_with(*start)));
 
-        // A person would run the next command later than this test does, when the host has caught
-        // up. So a command that changes nothing is repeated until its output matches.
+        // This test types faster than a person, so the host may not have finished the previous step
+        // yet. A command that changes nothing is therefore repeated until its output matches.
         let only_looks = matches!(command, "pumphouse status" | "pumphouse dead-letters");
         let deadline = Instant::now() + TIMEOUT;
         loop {

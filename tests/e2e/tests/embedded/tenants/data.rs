@@ -98,7 +98,8 @@ fn a_later_tenant_gets_nothing_of_an_erased_one() {
     host.wait_until(TIMEOUT, "the data", || has_data() == [true; 4]);
     assert!(erase().stderr.contains("still has the tenant"));
 
-    // A removal by mistake loses no data.
+    // Remove the tenant from the configuration, as if by mistake. Restoring it must bring all its
+    // data back.
     reload(&env, &host, &without);
     host.wait_for_line("tenant suspended");
     assert!(!env.path("state/components/acme").exists());
@@ -142,7 +143,7 @@ fn a_tenant_that_returns_waits_until_it_is_restored() {
 }
 
 fn on_linux_a_reset_replaces_the_worker_and_the_compiled_code() {
-    // The deadline must not end the call first.
+    // Use a long deadline, so that the hanging call still runs when the test resets the tenant.
     let env = TestEnv::new(&work("retry.backoff = \"0s\"").replace("\"2s\"", "\"2m\""));
     env.use_separate_compile_cache();
     let cached = || -> BTreeSet<_> {
@@ -183,8 +184,8 @@ fn an_upload_beyond_the_quota_is_refused() {
     let refused = deploy(&env, "version_two");
     assert!(refused.stderr.contains("limits.storage"), "{refused:?}");
 
-    // The stored first version counts only with its compressed size, so the quota needn't be twice
-    // as large.
+    // Two versions fit into a quota of 1.75 times the larger file, because the first version counts
+    // only with the compressed size in which it is stored.
     reload(&env, &host, &limited(larger * 7 / 4));
     let _ = deploy(&env, "version_two").ok();
 }

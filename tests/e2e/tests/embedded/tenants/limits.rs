@@ -53,7 +53,7 @@ fn usage_is_reported_for_each_tenant() {
     let text = example()
         .replace("{guests}/greeter.wasm", "{guests}/hostile.wasm")
         .replace("max_deliveries = 3", "max_deliveries = 2")
-        // Prevents timeouts of the other tenant on a busy machine.
+        // Give the well-behaved tenant more time, so that it misses no deadline on a busy machine.
         .replace("deadline = \"2s\"", "deadline = \"20s\"");
     let env = TestEnv::with_host("log.level = \"debug\"", &text);
     let host = env.start();
@@ -81,8 +81,8 @@ fn usage_is_reported_for_each_tenant() {
     let (acme, globex) = (tenant("acme"), tenant("globex"));
     assert_eq!((&acme["usage"]["acks"], &acme["usage"]["faults"]), (&json!(100), &json!({})));
     assert_eq!(acme["limits"]["weight"], "300");
-    // Each message was called twice. A call that got no processor because of the other tenant
-    // counts as `starved`.
+    // Every call of the looping handler must end in a fault. That fault is `starved` if the
+    // deadline passed while the call waited for a processor.
     let faults = globex["usage"]["faults"].as_object().unwrap();
     let total: u64 = faults.values().filter_map(Value::as_u64).sum();
     assert_eq!(total, globex["usage"]["calls"].as_u64().unwrap(), "{globex:#}");
@@ -129,8 +129,8 @@ fn usage_is_reported_for_each_tenant() {
     assert!(!log.with_message("handler usage").is_empty(), "at debug level, also for each handler");
 }
 
-/// The error names the limit, at the start and after a reload that lowers it. Messages wait
-/// meanwhile.
+/// The component needs more memory than its limit allows: first at the start, and later after a
+/// reload. Each time the error must name the limit, and messages must wait.
 fn a_handler_waits_until_its_component_fits_its_limits() {
     let fitting = example();
     let refused = fitting.replace("\"16MiB\"\ncpu = \"200ms\"", "\"1MiB\"\ncpu = \"200ms\"");
@@ -270,7 +270,8 @@ dead_letter = {{ embedded.queue = "dead" }}
 }
 
 /// The rate applies to both subscriptions of the tenant together, and other tenants aren't
-/// affected. The host doesn't receive messages that would have to wait (rule C-18).
+/// affected. Messages beyond the rate must stay in their queues, instead of waiting in the host
+/// (rule C-18).
 fn c_18_a_tenant_receives_no_faster_than_its_rate() {
     let handler = |tenant: &str, limits: &str| {
         format!(
@@ -299,7 +300,7 @@ fn c_18_a_tenant_receives_no_faster_than_its_rate() {
         slow.iter().all(|id| done.contains(id))
     });
     let elapsed = start.elapsed();
-    // 120 messages at 20 per second.
+    // At 20 per second, 120 messages take about six seconds.
     assert!(elapsed > Duration::from_secs(5), "{elapsed:?}");
     let metrics = host.metrics();
     assert_eq!(metrics.sum("pumphouse_released_total", &[]), 0.0);

@@ -242,8 +242,9 @@ fn another_tenant_learns_and_changes_nothing_with_any_operation() {
     assert_eq!(state_of_victim(&env), before);
 
     // Check that those requests were meaningful: with the victim's own token, they must not be
-    // refused. Reads come first and jobs last, so that no request removes what a later one needs.
-    // Signing in is left out, because it takes a code instead of a token.
+    // refused. `GET` requests go first, `DELETE` requests next, and redrives and discards among the
+    // last. That way, no request removes what a later one needs. Signing in is left out, because it
+    // takes a code instead of a token.
     operations.retain(|(_, path, _)| path != "/v1/sign-in");
     operations.sort_by_key(|(method, ..)| ["GET", "DELETE"].map(|first| method != first));
     for operation in &operations {
@@ -353,7 +354,9 @@ fn a_token_in_the_environment_goes_to_no_other_host() {
         run(command.args(arguments).env("PUMPHOUSE_URL", url).env("PUMPHOUSE_TOKEN", &token), "")
     };
 
-    // This works with the operator's token, which the command finds in the host's folder.
+    // `--url` names another host than `PUMPHOUSE_URL`, so the command must not send
+    // `PUMPHOUSE_TOKEN`. It succeeds anyway, because it finds the operator's token in the host's
+    // folder.
     let _ = pause(&["--url", &env.admin()], "https://example.com:9180").ok();
     assert!(!host.log.text().contains("token other/ci"));
     let _ = env.command("resume", &["work"]).ok();

@@ -26,8 +26,9 @@ fn message_bodies_are_never_logged() {
         json!({ "do": "reject", "reason": "unacceptable", "text": "no", "mark": MARKER }),
         json!({ "do": "reject", "reason": "delivery-error", "text": "no", "mark": MARKER }),
         json!({ "do": "trap", "text": "on purpose", "mark": MARKER }),
-        // On a busy machine, a loop can count as starved of processor time, which never rejects a
-        // message. So later deliveries sleep past the deadline instead.
+        // This message must become a dead letter. But on a busy machine, the host may blame a
+        // loop's missed deadline on the lack of a free processor, and then doesn't reject the
+        // message. So later deliveries miss their deadline by sleeping.
         sequence(&[json!({ "do": "loop", "mark": MARKER }), done_after(600_000)]),
         Value::from(format!("plain {MARKER}")),
     ] {

@@ -79,8 +79,8 @@ fn dropped_lines_are_counted_and_a_stopping_host_writes_its_last_ones() {
     let env = TestEnv::new(&work("").replace("limits = {", "limits = { log_rate = '1KiB',"));
     let host = env.start();
 
-    // Each call logs two lines, so there are 80. The limit allows only about seven long ones, and
-    // every other line must be counted as dropped.
+    // Each of the 40 calls logs two lines. The limit allows only about seven long lines. The stored
+    // lines and the counts of dropped lines must add up to 80.
     env.publish_all("work", &[], &vec![log(&"x".repeat(4_000)); 40]);
     host.wait_until(TIMEOUT, "an empty queue", || env.peek("work").is_empty());
     assert_eq!(host.stop(), 0);

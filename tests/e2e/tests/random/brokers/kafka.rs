@@ -26,8 +26,8 @@ const COMMIT: &[u8] = b"pumphouse-1:";
 const PUBLISH: &[u8] = b"idempotency-key";
 
 struct Topics {
-    /// The test locks the cluster for each of its own requests, so those wait while a server is
-    /// down.
+    /// `crash` holds this lock while a server is down, so the test's own requests wait instead of
+    /// failing.
     cluster: Mutex<Kafka>,
     protocol: &'static str,
     /// One proxy for each server. A simulated outage affects only the first.
@@ -93,8 +93,8 @@ impl Broker for Topics {
         block_on(self.cluster.lock().send(queue.name(), &records)).unwrap().len()
     }
 
-    /// The group's lag. It also counts finished records behind a deferred one, but it is 0 exactly
-    /// if all are settled.
+    /// Returns the consumer group's lag. That can be too high, because it includes finished records
+    /// behind a deferred one. But it is 0 if and only if all records are finished.
     fn depth(&self, queue: Queue) -> usize {
         block_on(self.cluster.lock().lag(queue.name(), queue.name())).unwrap() as usize
     }

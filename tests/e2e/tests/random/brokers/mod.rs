@@ -75,7 +75,8 @@ pub(crate) enum Queue {
 impl Queue {
     pub(crate) const DESTINATIONS: [Self; 3] = [Self::DeadLetters, Self::Invalid, Self::Events];
 
-    /// The name of the handler that reads this source. Not for `Orders`, which may have several.
+    /// The name of the handler that reads this source. Don't call it for `Orders`, which may have
+    /// several handlers.
     pub(crate) fn handler(self) -> &'static str {
         if self == Self::Twin { Self::Sibling.name() } else { self.name() }
     }
@@ -97,7 +98,7 @@ impl Queue {
 #[derive(Debug)]
 pub(crate) struct Stored {
     pub(crate) body: String,
-    /// Includes the rejection metadata.
+    /// For a dead letter, includes the headers that describe its rejection.
     pub(crate) headers: BTreeMap<String, String>,
 }
 
@@ -163,7 +164,7 @@ pub(crate) trait Broker: Sync {
         unreachable!("this broker has no network")
     }
 
-    /// Refuses each request with an event that contains `text`.
+    /// Makes the proxy refuse each request to publish an event that contains `text`.
     fn refuse_events(&self, _text: String) {
         unreachable!("this broker refuses nothing")
     }

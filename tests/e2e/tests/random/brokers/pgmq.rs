@@ -25,7 +25,8 @@ pub(super) const KIND: BrokerKind =
 const TEXT_ARRAY: &[u8] = &[0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 25];
 
 struct Pgmq {
-    /// The test locks the server for each of its own requests, so those wait during a crash.
+    /// `crash` holds this lock while the server is down, so the test's own requests wait instead of
+    /// failing.
     server: Mutex<Postgres>,
     database: Database,
     is_ordered: bool,

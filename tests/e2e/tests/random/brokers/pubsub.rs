@@ -56,8 +56,8 @@ fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
 }
 
 impl Pubsub {
-    /// Creates a topic, and a second subscription through which the test counts its messages.
-    /// Returns the topic's full name.
+    /// Creates a topic, and returns its full name. Also creates a subscription that only the test
+    /// uses, to count the messages. The subscription that hosts read is created elsewhere.
     fn create_topic(&self, queue: Queue) -> Value {
         let mut topic = self.call("PUT", &format!("topics/{}", queue.name()), json!({}));
         block_on(self.backlog(queue).create_probe()).unwrap();

@@ -17,15 +17,15 @@ use crate::sender::{KEY_HEADER, Message};
 pub(super) const KIND: BrokerKind =
     BrokerKind { name: "rabbitmq", keeps_order: false, can_crash: true, connect };
 
-/// RabbitMQ's own limit on deliveries for the orders' queue. It is the lowest that the host accepts
-/// in a run with the highest `max_deliveries` and the most handlers.
+/// RabbitMQ's own limit on deliveries for the orders' queue. The host requires a higher limit for
+/// more handlers or a higher `max_deliveries`. This is the lowest limit that is enough for every
+/// run.
 const DELIVERY_LIMIT: u32 = 9;
 /// The bytes by which a proxy recognizes the AMQP frames that publish and that settle a message.
 const FRAMES: [&[u8]; 2] = [b"\x00\x53\x14", b"\x00\x53\x15"];
 
 struct Rabbitmq {
-    /// The test locks the cluster for each of its own requests, so those wait while a node stops or
-    /// starts.
+    /// This lock is held while a node stops or starts, so the test's own requests wait meanwhile.
     cluster: Mutex<RabbitMqCluster>,
     /// The configuration keys that let the hosts' main connection read policies from the management
     /// API.

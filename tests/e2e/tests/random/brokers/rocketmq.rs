@@ -42,8 +42,8 @@ static LOG: LazyLock<Arc<Log>> =
 struct Rocketmq {
     prefix: String,
     is_ordered: bool,
-    /// Counts the unfinished messages of each source. These are kept between counts, because each
-    /// remembers how far it has read.
+    /// For each source, a reader that counts its unfinished messages. The readers are reused,
+    /// because each remembers how far it has read.
     backlogs: BTreeMap<Queue, Backlog>,
     proxy: RemotingProxy,
     events_proxy: RemotingProxy,

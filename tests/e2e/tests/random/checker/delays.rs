@@ -10,8 +10,9 @@ use crate::protocol::{Call, Failure};
 /// doesn't preserve a delay that has less than half a second left.
 const ROUNDING_SECONDS: i64 = 1;
 
-/// Checks each call that asked for a delay against the message's next call (rule S-2). Only one
-/// step sends such messages, and it allows no fault until they are done.
+/// Checks each call that asked for a delay against the message's next call (rule S-2). Only the
+/// step in `steps/delays.rs` sends such messages, and the test simulates no other fault until they
+/// are done.
 pub(super) fn check(checker: &mut Checker<'_>, history: &History) {
     for [deferred, next] in history.calls.array_windows() {
         let Some(Failure::Delay { seconds }) = deferred.failure else { continue };
@@ -25,10 +26,10 @@ pub(super) fn check(checker: &mut Checker<'_>, history: &History) {
 
         // A shutdown that has failed may lose the delay, as a crash does.
         let has_crashed = checker.journal.restarts_in(wait).any(|restart| !restart.is_clean);
-        // The delay also can't be checked in two other cases. After a fault such as a missed
-        // deadline, the usual backoff applies instead. And a deferral after `retry.window` rejects
-        // the message, so the next call is a redrive; `retries.rs` checks that this wasn't too
-        // early.
+        // Two other cases also have no delay to check. If the call missed its deadline or had
+        // another fault, the usual backoff applies instead. If the handler deferred after
+        // `retry.window` had passed, the host rejected the message, so the next call is a redrive.
+        // `retries.rs` checks such rejections.
         if has_crashed || next.is_redriven || checker.evidence.has_failed_call(next) {
             checker.figures.add("unchecked delays", 1);
         } else {

@@ -22,7 +22,8 @@ use crate::journal::{Effect, Journal, Period, Promise, Violation};
 use crate::protocol::Call;
 pub(crate) use report::Figures;
 
-/// How long a step's effects can outlast the step, because clients wait before they try again.
+/// How long a step's effects can outlast the step, because a host waits before it retries a failed
+/// request.
 const RECOVERY_SECONDS: i64 = 6;
 /// How long a busy host may take to notice that a worker has failed.
 const NOTICE_SECONDS: i64 = 2;
@@ -80,7 +81,9 @@ impl<'a> Checker<'a> {
         self.features.handlers.contains(&history.handler.as_str())
     }
 
-    /// The calls that did the handler's work. If the host commits them, only a commit counts.
+    /// The calls whose work took effect. If the host commits this handler's transactions, these are
+    /// the calls with a row in the database. Otherwise, they are the calls that logged their
+    /// success.
     fn applied(&self, history: &'a History) -> &'a [Call] {
         if self.commits_on_ack(history) { &history.rows } else { &history.successes }
     }

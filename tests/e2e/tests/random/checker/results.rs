@@ -26,10 +26,10 @@ pub(super) fn check(checker: &mut Checker<'_>) {
     }
 
     for Suspicion { excuse, period, what, detail } in &checker.journal.suspicions {
-        // A suspicion is a command's failure that only a fault can excuse. A failed worker also
-        // excuses a deployment that this worker was checking, if the error names the worker. It
-        // doesn't excuse an error about "this call", because an interrupted call must not count
-        // against a canary.
+        // A suspicion is a command's failure that only a fault can excuse. A worker's failure is
+        // one more excuse, because a worker checks each new version before it is deployed. The
+        // command's error must then mention the worker. It must not say "this call": that would be
+        // a canary that was blamed for an interrupted call.
         let has_lost_worker = *excuse == Effect::Interrupts
             && checker.is_affected(Effect::FailsWorker, *period)
             && detail.contains("worker")
@@ -72,7 +72,8 @@ fn the_last_redrive_repairs_everything<'a>(checker: &mut Checker<'a>, history: &
     }
 
     // The last redrive names no handler, so it can't repair a dead letter whose handler is unclear.
-    // Skip those: the broker has moved them (they have no error), or their handler was renamed.
+    // So skip the dead letters that the broker itself has moved, which have no error, and those
+    // whose handler was renamed.
     for left in history.dead_letters.iter().filter(|it| it.error.is_some()) {
         let is_renamed =
             checker.is_affected(Effect::Renames, checker.period_since_sent(left.number, last.to));
@@ -88,8 +89,9 @@ fn the_last_redrive_repairs_everything<'a>(checker: &mut Checker<'a>, history: &
 }
 
 /// Whether the redrive or discard that ran during `job` could read all dead letters. It can't on an
-/// ordered source, where a dead letter that stays hides the later ones with its key. It also can't
-/// soon after an interrupted job, whose leases hide dead letters for a while.
+/// ordered source, where a dead letter that stays in its queue hides later dead letters with the
+/// same ordering key. It also can't soon after an interrupted job, whose leases hide dead letters
+/// for a while.
 fn can_reach_everything(checker: &Checker<'_>, job: Period) -> bool {
     let jobs = checker.journal.redrives.iter().chain(&checker.journal.discards);
     let mut recent = jobs.filter(|other| job.widen(JOB_LEASE_SECONDS, 0).contains(other.to));

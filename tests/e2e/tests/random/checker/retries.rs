@@ -12,9 +12,9 @@ use crate::features::{LONG_POLL_SECONDS, RetryLimit};
 use crate::journal::{Effect, Period};
 use crate::protocol::{Call, FIRST_BROKEN_VERSION, Failure};
 
-/// The longest wait for one of the neighbour's messages. This is above the delays of a busy
-/// machine, and below the duration of a slow call, so the check fails if the neighbour has waited
-/// for such a call.
+/// How long one of the neighbour's messages may wait for its call. This allows for a busy machine.
+/// But it is shorter than the 15 s call in the step `reload-during-slow-call`, so the check fails
+/// if the neighbour has waited for that call.
 const MAX_NEIGHBOUR_WAIT_SECONDS: f64 = 12.0;
 /// How often a worker must fail during a message's calls before the host may blame the message. The
 /// second failure makes it a suspect, and the third counts against it (ADR 62).
@@ -40,8 +40,8 @@ pub(super) fn check(checker: &mut Checker<'_>) {
     }
 }
 
-/// Checks that a step explains each failure of a worker. The test's handler can't cause one,
-/// because the WebAssembly engine contains all of its misbehaviour.
+/// Checks that a step explains each failure of a worker. The test's handler can't make a worker
+/// fail, because its traps, loops and excess memory end only its own call.
 fn workers_fail_only_from_outside(checker: &mut Checker<'_>) {
     let evidence = checker.evidence;
     for line in &evidence.worker_failures {
@@ -105,8 +105,8 @@ fn other_subscriptions_go_on(checker: &mut Checker<'_>, calls: &[&Call]) {
     let message = &checker.evidence.messages[first.number];
     let wait = Period { from: message.sent_at.max(checker.journal.ready_at), to: first.time() };
 
-    // A reload abandons a receive that the broker answers late. The messages in that answer return
-    // only when their leases expire, which excuses a long wait.
+    // At a reload, the host stops waiting for a receive request if the broker is slow to answer it.
+    // The messages in that answer return only when their leases expire, which excuses a long wait.
     let has_lost_delivery = first.count > 0 && checker.is_affected(Effect::Releases, wait);
     if message.queue == Queue::Neighbour
         && !has_lost_delivery
@@ -174,9 +174,9 @@ fn nothing_is_rejected_early(
         history.calls.iter().filter(|call| call.number == number && life.contains(call.time()));
     let last_failure =
         calls.rfind(|call| call.failure.is_some() && call.version < FIRST_BROKEN_VERSION);
-    // A missed deadline may be no error of the host. Any call can miss it on a busy machine, or
-    // while it waits for a frozen host's database locks. In a frozen worker, that can happen before
-    // the call's first log line.
+    // A good message can rightly be rejected for missing its deadline: on a busy machine, or while
+    // its call waits for a frozen host's database locks. Usually a logged call without a row shows
+    // that. But in a frozen worker, the deadline can pass before the call logs anything.
     let was_slow = error.contains("deadline")
         && (history.calls.len() > history.rows.len()
             || features.has_manual_transactions

@@ -12,8 +12,8 @@ use crate::protocol::{Call, Failure};
 
 pub(super) fn check(checker: &mut Checker<'_>) {
     for history in checker.histories() {
-        // An incomplete run has already failed. Its sources still have messages, which would look
-        // lost.
+        // Skip this check if the run gave up before its last step. Such a run has already failed,
+        // and the messages still in its sources would look lost.
         if checker.journal.is_complete {
             nothing_is_lost(checker, history);
         }
@@ -149,7 +149,7 @@ fn keys_stay_in_order(checker: &mut Checker<'_>) {
     }
 }
 
-/// Fails the run because `later` overtook `earlier`, unless a fault of Pub/Sub's emulator explains
+/// Fails the run because `later` overtook `earlier`, unless a bug in Pub/Sub's emulator explains
 /// it.
 ///
 /// When a stream ends, the emulator pushes a key's later messages to another stream, although an
@@ -159,7 +159,8 @@ fn keys_stay_in_order(checker: &mut Checker<'_>) {
 fn report_overtaking(checker: &mut Checker<'_>, earlier: &Call, later: &Call) {
     let wait = checker.period_since_sent(earlier.number, later.time());
     let has_step = checker.is_interrupted(wait) || checker.is_affected(Effect::Releases, wait);
-    // The proxy and the emulator don't notice the end at the same moment.
+    // Allow a margin, because the proxy records a stream's end a little before or after the
+    // emulator notices it.
     let around = wait.widen(NOTICE_SECONDS, NOTICE_SECONDS);
     let has_lost_stream = checker.evidence.stream_ends.iter().any(|end| around.contains(*end));
 

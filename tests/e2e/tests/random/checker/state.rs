@@ -13,14 +13,15 @@ use crate::features::{DedupKey, SHORT_TTL};
 use crate::journal::{Effect, Period};
 use crate::protocol::Call;
 
-/// From the beginning of a call until its message is settled, on a busy machine.
+/// The longest time from the beginning of a call until the broker has its outcome, on a busy
+/// machine.
 const SETTLE_SECONDS: i64 = 10;
 /// The deadline that most handlers have in this test.
 const CALL_SECONDS: i64 = 3;
 /// A mark's time to live starts up to this long before the handler logs its call.
 const MARK_LEAD_SECONDS: f64 = 1.0;
-/// How many messages one fault can interrupt: those in a host's calls, and about as many that it is
-/// settling.
+/// How many messages one fault can interrupt. A host has up to `MAX_CONCURRENCY` running calls, and
+/// about as many finished ones whose outcomes it is still sending to the broker.
 const MAX_IN_FLIGHT: usize = 2 * MAX_CONCURRENCY;
 
 const AFTER_FAULTS: &str = "repeats after faults";
@@ -118,9 +119,9 @@ fn repeated_dead_letters_have_a_cause(checker: &mut Checker<'_>, history: &Histo
 /// Checks that an event that is published again has the same idempotency key (rule P-3).
 fn repeated_events_keep_their_identity(checker: &mut Checker<'_>, history: &History) {
     for [first, second] in history.events.array_windows() {
-        // The key may change if the handler was renamed, or if the second event comes from a
-        // duplicate whose original's mark is gone. A redelivery of the same message must keep its
-        // key.
+        // The key may change in two cases. Either the handler was renamed, or the test sent a
+        // duplicate message and the host no longer had the mark of the original. A redelivery of
+        // the same message must keep its key.
         let may_differ = first.call.current_name != second.call.current_name
             || (history.messages.len() > 1
                 && is_forgotten(checker, history, &first.call, &second.call));
@@ -192,8 +193,8 @@ fn may_have_lost_answer(checker: &Checker<'_>, first: &Call, second: &Call) -> b
 }
 
 fn is_after_fault(checker: &Checker<'_>, first: &Call, second: &Call) -> bool {
-    // With a redrive, any fault since the message was sent explains the repeat. The fault may have
-    // left two dead letters, which were both redriven (rule C-9).
+    // If either call is a redrive, any fault since the message was sent explains the repeat. The
+    // fault may have left two dead letters, which were both redriven (rule C-9).
     if first.is_redriven || second.is_redriven {
         return checker.is_interrupted(checker.period_since_sent(first.number, second.time()));
     }

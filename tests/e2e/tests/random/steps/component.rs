@@ -34,8 +34,8 @@ pub(super) fn build(version: u32, padding: usize) -> Vec<u8> {
     // them as composed components.
     if version % 2 == 1 {
         let mut part = [EMPTY_COMPONENT, &section(CORE_MODULE, EMPTY_MODULE)].concat();
-        // In half of those versions, the files are in the nested component, as they are when a
-        // handler is wrapped in middleware.
+        // In half of those versions, the section with the bundled files is in the nested component,
+        // as they are when a handler is wrapped in middleware.
         if version % 4 == 3 {
             part.append(&mut files);
         }

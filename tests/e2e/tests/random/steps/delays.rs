@@ -15,8 +15,8 @@ use crate::run::Run;
 /// The number of delayed orders. It is more than RabbitMQ passes on to a quorum queue without
 /// waiting.
 const ORDERS: usize = 40;
-/// The time that the delay allows for each restart. If restarts take longer, the delay ends before
-/// the last one, and the run checks less.
+/// The expected duration of one restart, from which the delay is computed. If restarts take longer,
+/// the delay ends before the last restart, and the run checks less.
 const RESTART_SECONDS: i64 = 4;
 
 pub(super) fn restart_hosts(run: &Run<'_>, _: &mut StdRng) {
@@ -41,7 +41,8 @@ pub(super) fn restart_hosts(run: &Run<'_>, _: &mut StdRng) {
 
 /// Sends orders that ask for this delay, and waits until their first calls have ended.
 fn delay_orders(run: &Run<'_>, seconds: i64) {
-    // On RocketMQ with order, a deferred message holds back other keys too, so send only one.
+    // On an ordered source of RocketMQ, a deferred message also holds back messages with other
+    // ordering keys. So send only one message there.
     let count = if run.features.is_on("rocketmq") && run.features.is_ordered { 1 } else { ORDERS };
     // Only the last handler defers. The other handlers are done by then, so they cause no further
     // delivery.

@@ -36,7 +36,7 @@ const MAX_COMPONENTS: usize = 10;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Good,
-    /// Only its bundled files are new.
+    /// A version that differs from others only in its bundled files, not in its code.
     SameCode,
     /// A version that a host must compile, because its random number is unlikely to be in the cache
     /// that all runs share.
@@ -101,9 +101,9 @@ impl<'a> Tenant<'a> {
 
     /// Runs a command that should activate this version, and records the result.
     ///
-    /// Each version needs a separate setting. An upload sets it first, and afterwards removes the
-    /// settings of all other versions. So a rollback works only if it restores the old version's
-    /// setting.
+    /// Each version of the handler expects a setting that no other version uses. For a `deploy`,
+    /// this function first sets that setting, and afterwards removes those of all other versions.
+    /// So a rollback works only if it restores the old version's setting.
     fn change(&self, version: &Version, arguments: &[&str]) -> Output {
         let (is_upload, setting) = (arguments[0] == "deploy", setting_of(version.number));
         if is_upload {
@@ -183,7 +183,8 @@ impl<'a> Tenant<'a> {
         history
     }
 
-    /// Somebody in a hurry runs `rollback` after the bad version is gone. That must change nothing.
+    /// Runs `rollback` although the bad version has already been rolled back, as somebody in a
+    /// hurry might. That must change nothing.
     fn roll_back_again(&self) {
         let (before, began) = (self.history(), Timestamp::now());
         let output = self.command(&["rollback"], "");
@@ -363,7 +364,7 @@ pub(super) fn kill_during_deploy(run: &Run<'_>, random: &mut StdRng) {
 
         victim.kill();
         if run.features.shares_store && !run.features.is_on("embedded") && random.random_bool(0.5) {
-            // This time, the compiled code is lost too.
+            // Sometimes the machine also loses its state folder, and with it the compiled code.
             fs::remove_dir_all(victim.env.path("state")).unwrap();
         }
         victim.start();
@@ -371,7 +372,8 @@ pub(super) fn kill_during_deploy(run: &Run<'_>, random: &mut StdRng) {
     });
 
     if output.code != 0 {
-        // On a busy machine, requests to the store can time out.
+        // The deployment may fail if its own host was killed, or if a request to the store timed
+        // out on a busy machine. The death of another host must not make it fail.
         if !std::ptr::eq(victim, tenant.machine) && !output.stderr.contains("store") {
             let what = "the death of another host made a deployment fail";
             run.report(Promise::Deploying, what, output.stderr);
@@ -381,8 +383,8 @@ pub(super) fn kill_during_deploy(run: &Run<'_>, random: &mut StdRng) {
 }
 
 /// Checks that every host runs the last confirmed version, and has no other file, not even a part
-/// of an upload. Also checks that the store keeps only the components that the limited history
-/// names.
+/// of an upload. Also checks that the store keeps only the components that are still in the
+/// handler's history.
 pub(super) fn check_stored_versions(run: &Run<'_>) {
     for handler in run.all_handlers().into_iter().filter(|_| run.features.takes_uploads) {
         let history = Tenant { run, machine: &run.machines[0], handler, token: None }.history();

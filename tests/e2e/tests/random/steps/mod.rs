@@ -94,8 +94,8 @@ pub(crate) const COMMANDS: &[Step] = &[
         .alone_if(|_| true),
 ];
 
-/// The first round of some runs. It needs a single host, because with several, each would judge its
-/// health by only its share of the messages.
+/// The first round of some runs. It runs only on the embedded broker, which has a single host. With
+/// several hosts, each would judge the subscription's health by only its share of the messages.
 pub(crate) const CHECK_HEALTH: Step =
     Step::new("health", 0, health::fail_and_recover, &[]).only_if(|it| it.is_on("embedded"));
 

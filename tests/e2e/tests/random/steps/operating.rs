@@ -24,13 +24,13 @@ const SLOW_CALL_MS: u64 = 15_000;
 /// The length of the first secret. Each rotation adds a letter.
 const SECRET_LENGTH: usize = 16;
 
-/// A tenant publishes through a host. With a shared store, another host may have made its token.
+/// A tenant publishes test messages through a host's admin API. With a shared store, another host
+/// may have created the tenant's token.
 pub(super) fn send_test_messages(run: &Run<'_>, random: &mut StdRng) {
     let machine = run.any_machine(random);
     let issuer = if run.features.shares_store { run.any_machine(random) } else { machine };
-    // On Pub/Sub, the test counts messages with a second subscription of the topic. The host takes
-    // that for another reader, and so refuses a tenant's test messages. Use the operator's token
-    // there.
+    // On Pub/Sub, the test has its own subscription of the topic, to count messages. A host refuses
+    // a tenant's test messages if the topic has another reader. Use the operator's token there.
     let token = match run.features.is_on("pubsub") {
         true => Some(machine.env.token()),
         false => create_tenant_token(run, issuer),
@@ -57,13 +57,14 @@ fn create_tenant_token(run: &Run<'_>, issuer: &Machine) -> Option<String> {
     has_token.then_some(token)
 }
 
-/// `check --connect` disturbs no running host, and never takes an outage for a mistake.
+/// Runs `check --connect`. It must disturb no running host, and must never report an outage as an
+/// error in the configuration.
 pub(super) fn rehearse(run: &Run<'_>, random: &mut StdRng) {
     const CONFIGURATION_ERROR: i32 = 78;
     run.expect_success(|| {
         let output = run.any_machine(random).command(&["check", "--connect"], "");
-        // The step `empty-store` drops the store's database for a moment, which rightly counts as a
-        // mistake.
+        // The step `empty-store` drops the store's database for a moment, which rightly counts as
+        // an error in the configuration.
         let lacks_store = run.plan.has("empty-store") && output.stdout.contains("host.store: data");
         if output.code == CONFIGURATION_ERROR && !lacks_store {
             run.report(
