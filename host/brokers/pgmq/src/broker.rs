@@ -61,8 +61,7 @@ impl Broker for PgmqBroker {
         let mut endpoint = read_queue(table, connection)?;
         endpoint.settings = Settings::new(HoldsDeadLetters);
         // Read dead letters without order. An ordered reader would get only the first dead letter
-        // of each key, so a redrive or a discard couldn't reach the later ones while the first
-        // stays.
+        // of each key, so an operator couldn't redrive or discard a later one and keep the first.
         let reader = to_source(endpoint.clone(), Order::Unordered);
         Some(SinkConfig { endpoint, reader, has_custom_reader: false })
     }

@@ -17,8 +17,8 @@ use crate::sink::{Counting, PgmqSink};
 use crate::source::{Order, PgmqSource};
 use crate::wire::MAX_BODY_BYTES;
 
-/// Marks a destination as a queue of dead letters. The host counts such a queue exactly, and checks
-/// that it may also read it.
+/// Marks a destination as a queue of dead letters. The host counts the messages of such a queue
+/// instead of estimating their number. It also checks that its role may read the queue.
 #[derive(Debug, PartialEq, Eq)]
 pub struct HoldsDeadLetters;
 

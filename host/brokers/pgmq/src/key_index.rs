@@ -1,4 +1,6 @@
-//! The index that finds the first message of an ordering key, however long the queue is.
+//! The index that finds the first message of an ordering key, however long the queue is. In a
+//! queue's table, `read_ct` is the number of deliveries, and `vt` the time at which a message is
+//! due.
 //!
 //! PostgreSQL uses the index only if a statement has exactly the expressions below. If you change
 //! one of them, rename the index, so that hosts don't rely on an existing index with the old
@@ -20,19 +22,21 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// A hash of the row's key. Two keys with the same hash count as one. A message without a
 /// key gets the hash of its id, and so waits for no other.
 ///
-/// The expression never converts arbitrary JSON to text, because that can fail; see `print.sql`.
-/// The number 7 and the string "7" are the same key.
+/// The expression never converts arbitrary JSON to text, because a huge number or deep nesting can
+/// make that fail; see `print.sql`. The number 7 and the string "7" are the same key.
 const KEY_HASH: &str = "coalesce(hashtextextended(CASE \
     WHEN jsonb_typeof(headers->'x-pgmq-group') = 'string' THEN nullif(headers->>'x-pgmq-group', '') \
     WHEN headers->'x-pgmq-group' BETWEEN '-1e40' AND '1e40' THEN round((headers->'x-pgmq-group')::numeric)::text \
     ELSE jsonb_hash(nullif(headers->'x-pgmq-group', 'null'))::text END, 0), hashint8extended(msg_id, 0))";
 
-/// The order within a key. A delivered message stays first, even if a lower id commits or becomes
+/// The order within a key. A message that was delivered before comes first, and the others follow
+/// by id. So a message in progress stays first, even if one with a lower id is committed or becomes
 /// due later.
 const ORDER: &str = "(read_ct < 1), msg_id";
 
-/// The time from which a row counts in the order of its key. A message that was sent with a delay
-/// counts only once it is due. A delivered message always counts.
+/// The time from which a message can be the first of its key, and so make the others wait. A
+/// message that was sent with a delay can be first only once it is due. A message that was
+/// delivered before always can, even while it waits for a retry.
 const ELIGIBLE_AT: &str = "(CASE WHEN read_ct < 1 THEN vt ELSE '-infinity' END)";
 
 /// Puts the index's expressions into a statement.

@@ -17,9 +17,9 @@
 //! Each layer uses only the layers after it:
 //!
 //! 1. `broker` reads the configuration, and `connection` opens sources and destinations.
-//! 2. `source` with `rows`, `sink` and `provision` run the statements in the folder `sql`.
-//! 3. `queue` puts a queue's name into a statement, and `pool` runs it. `statements` prepares
-//!    the frequent ones, unless `pooler` detects a pooler.
+//! 2. `source`, `rows`, `sink` and `provision` run the statements in the folder `sql`.
+//! 3. `queue` puts a queue's name into a statement, and `pool` runs it. `statements` prepares the
+//!    frequent ones, unless `pooler` detects a connection pooler such as PgBouncer.
 //! 4. `wire` converts messages to rows and back.
 
 mod broker;

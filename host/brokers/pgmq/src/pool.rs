@@ -101,7 +101,8 @@ impl Pool {
             Planning::EachTime => None,
         };
         if statements.is_some() {
-            // Otherwise the server plans again whenever the parameters promise a cheaper plan.
+            // Make the server reuse one plan. By default, it plans a prepared statement again if it
+            // expects a cheaper plan for the actual parameters.
             begin.push_str("; SET LOCAL plan_cache_mode = force_generic_plan");
         }
         let query = async {
@@ -150,8 +151,8 @@ pub(crate) fn column<'a, T: FromSql<'a>>(row: &'a Row, name: &str) -> Result<T, 
 
 fn login_error(error: LoginError) -> CallError {
     let kind = if error.is_denied { ErrorKind::Denied } else { ErrorKind::Unavailable };
-    // Name the key, because the host's store may use the same server and role, and its errors would
-    // look the same.
+    // Name the configuration's key. The host may keep its own data (its store) on the same server
+    // with the same role, and those errors would look the same.
     CallError::new(kind, format!("pgmq.url: {}", error.text))
 }
 

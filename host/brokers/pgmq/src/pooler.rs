@@ -1,8 +1,8 @@
 //! Detects a pooler, such as PgBouncer, between the host and the server.
 //!
 //! At login, a server announces its process id, which clients need to cancel statements. A pooler
-//! that switches between processes has to invent that id. So we compare the announced id with that
-//! of the process that runs our statements.
+//! that spreads a client's transactions over several server processes has to announce an invented
+//! id. So we compare the announced id with that of the process that runs our statements.
 
 use std::future::{Ready, ready};
 use std::io;

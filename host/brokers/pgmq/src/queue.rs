@@ -16,7 +16,8 @@ use crate::statements::{Parameter, Planning};
 /// pgmq's limit on the length of a queue's name.
 const MAX_NAME_LEN: usize = 47;
 
-/// Concurrent statements per source or destination, so that a slow one can't take the whole pool.
+/// The maximum number of concurrent statements per source or destination, so that a slow queue
+/// can't take all connections of the pool.
 pub(crate) const MAX_STATEMENTS: usize = 3;
 
 /// The pause before retrying a statement that hit a lock. The caller holds no connection during the
@@ -24,8 +25,8 @@ pub(crate) const MAX_STATEMENTS: usize = 3;
 const LOCK_PAUSE: Duration = Duration::from_millis(400);
 
 /// The SQL expression for a message's id: `msg_id` plus the time of insertion. `msg_id` alone would
-/// repeat after a queue is created again, restored or failed over. Deduplication would then drop
-/// the new message, and an old receipt delete it.
+/// repeat after a queue is created again, restored or failed over. Deduplication would then skip
+/// the new message, and a late ack of the old message would delete the new one.
 const MESSAGE_ID: &str = "(msg_id || '-' || encode(timestamptz_send(enqueued_at), 'hex'))";
 
 /// Checks a queue's name. The name is pasted into statements, so this check also prevents SQL
@@ -41,7 +42,8 @@ pub(crate) fn check_name(name: &str) -> Result<(), TextError> {
     ))
 }
 
-/// Replaces `{policies}` in a statement.
+/// Replaces `{policies}` in a statement with the subquery that examines the table's row-level
+/// security.
 pub(crate) fn with_policies(template: &str) -> String {
     template.replace("{policies}", include_str!("sql/policies.sql"))
 }
@@ -70,7 +72,8 @@ impl Queue {
         rows.pop().ok_or_else(|| CallError::unavailable("the answer is empty"))
     }
 
-    /// Replaces `{queue}` and `{message_id}` in a statement, and runs it. Waits for locks.
+    /// Replaces `{queue}` and `{message_id}` in a statement, and runs it. If the statement hits a
+    /// lock, tries again until the timeout is near.
     pub(crate) async fn query(
         &self,
         template: &str,

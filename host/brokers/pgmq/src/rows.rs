@@ -36,11 +36,13 @@ const MAX_JSONB_BYTES: usize = 10 * MAX_BODY_BYTES;
 /// The deepest nesting of JSON that is printed.
 const MAX_DEPTH: usize = 1_000;
 /// A row with at most this much `jsonb` is printed without checking its depth and its numbers. That
-/// is safe: each level of nesting takes 8 bytes, so the row can't exceed `MAX_DEPTH`. The number
-/// with the longest text takes 16 bytes, so the row's text has at most 34 MB.
+/// is safe. Each level of nesting takes 8 bytes, so the row can't exceed `MAX_DEPTH`. The worst
+/// number, `1e131071`, takes 16 bytes and prints as 131,072 digits. So the row has at most 256 of
+/// those, and at most 34 MB of text.
 const MAX_UNCHECKED_BYTES: usize = 4 << 10;
 
-/// From this delivery on, a large row whose statement runs out of time counts as too large.
+/// If reading a large row times out, the row is tried again at its next delivery. Once it has had
+/// this many deliveries, it counts as too large instead.
 const MAX_SLOW_READS: i32 = 3;
 
 /// If an ordered receive can't use the index of keys and takes longer than this, the subscription's
@@ -49,12 +51,13 @@ const SLOW_RECEIVE: Duration = Duration::from_millis(250);
 /// How long the status shows that problem.
 const PROBLEM_TIME: Duration = Duration::from_mins(1);
 
-/// In a *full search*, an ordered receive skips any number of keys that have only delayed messages,
-/// so its time has no bound; see `heads.sql`. The pause before the next full search is this many
-/// times as long as the last one took.
+/// An ordered receive usually tries only a limited number of keys; see `heads.sql`. In a *full
+/// search*, keys that have only delayed messages don't count towards that limit, so the search can
+/// take any time. The pause before the next full search is this many times as long as the last one
+/// took.
 const FULL_SEARCH_PAUSE_FACTOR: u32 = 10;
 
-/// A message without its id and time, and why it is undecodable if it is.
+/// A message without its id and time. If the message is undecodable, the second value says why.
 pub(crate) type Content = (Message, Option<String>);
 
 pub(crate) struct RowReader {
@@ -104,8 +107,8 @@ impl RowReader {
             if let Some(content) = decode_row(&row)? {
                 received.push((row, content));
             } else if large_bytes >= MAX_RECEIVE_BYTES {
-                // This receive has enough bytes. The statement leased too many rows, because it saw
-                // only their compressed sizes.
+                // This receive has reached its limit in bytes, so the row goes back to the queue.
+                // The statement leased too many rows, because it saw only their compressed sizes.
                 surplus.push(row);
             } else if Instant::now() < deadline {
                 let id: String = column(&row, "id")?;

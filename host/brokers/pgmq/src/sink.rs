@@ -32,8 +32,8 @@ pub(crate) struct PgmqSink {
 
 impl PgmqSink {
     pub(crate) fn new(queue: Queue, counting: Counting) -> Self {
-        // Give the batcher a longer timeout than the statement. Only the statement's timeout closes
-        // the connections that have stopped answering.
+        // Give the batcher a longer timeout than the statement. The statement must time out first,
+        // because only its timeout closes the connections that have stopped answering.
         let timeout = queue.timeouts.publish * 11 / 10;
         Self { batcher: Batcher::new(queue, timeout), counting }
     }
@@ -88,8 +88,9 @@ impl Sink for PgmqSink {
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
         Box::pin(async {
             self.read_depth().await.map_err(|error| match error.kind {
-                // Report a missing permission as a refusal, so that the host warns about it. It
-                // would ignore an outage.
+                // Report a missing permission as a refusal, so that the host warns about it.
+                // `into_publish_error` would report an outage, which the host ignores when it reads
+                // a depth.
                 ErrorKind::Denied => PublishError::Refused(self.name().to_owned(), error.text),
                 _ => error.into_publish_error(self.name(), false),
             })

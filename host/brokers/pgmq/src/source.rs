@@ -32,11 +32,12 @@ const MAX_PAUSE: Duration = Duration::from_millis(250);
 /// The order in which a source delivers messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
-    /// Like `Unordered`, but the source warns once if a message has an ordering key.
+    /// Like `Unordered`, but the source warns once if a message has an ordering key. It is used if
+    /// the configuration doesn't set `ordered`.
     UnorderedWithWarning,
     /// A deferred message doesn't hold back any other.
     Unordered,
-    /// Only the first message of each key is delivered.
+    /// Messages with the same ordering key are delivered one at a time, in order.
     ByKey,
 }
 

@@ -8,8 +8,9 @@ use tokio::time::Instant;
 use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Client, Error, Row, Statement};
 
-/// How long prepared statements are reused. The server keeps a statement's plan while the table
-/// grows, and a plan for an empty table may read a whole index.
+/// How long prepared statements are reused. This is short, because the server keeps a statement's
+/// plan while the table grows. A plan that was made for an empty table may read a whole index,
+/// which is slow once there is a backlog.
 const MAX_AGE: Duration = Duration::from_secs(1);
 
 /// Bounds the server's memory for a connection.
@@ -57,7 +58,8 @@ impl StatementCache {
             return client.query_typed(sql, parameters).await;
         }
 
-        // Only later calls use the prepared statement. Waiting for it would cost a round trip.
+        // Prepare the statement for later calls, but run it unprepared this time. Waiting for the
+        // prepared one would cost a round trip.
         let types = Vec::from_iter(parameters.iter().map(|(_, kind)| kind.clone()));
         let (statement, rows) =
             join(client.prepare_typed(sql, &types), client.query_typed(sql, parameters)).await;

@@ -53,8 +53,9 @@ impl Broker for PubsubBroker {
             ..PubsubSettings::default()
         };
 
-        // The project identifies the connection. If none is configured, the credentials provide the
-        // project, so their file stands in for it.
+        // `identity` lets the host tell whether an id means the same topic on two connections,
+        // which depends on the project. If no project is configured, it comes from the credentials,
+        // so compare the path of their file instead.
         let file = settings.credentials_file.as_ref().map(|path| path.display().to_string());
         Section {
             servers: settings.endpoint.iter().cloned().collect(),
@@ -73,8 +74,9 @@ impl Broker for PubsubBroker {
         let modes = one_of([("stream", Mode::Stream), ("pull", Mode::Pull)]);
         let defaults = SourceSpec::new("", connection.provision);
         let ordered = table.optional("ordered", boolean()).unwrap_or(defaults.ordered);
-        // Ordered subscriptions pull by default. On an ordered stream, each deferral also uses up a
-        // delivery of the later messages with the same key.
+        // Ordered subscriptions pull by default. A stream also receives the later messages of a
+        // key, and must give them back whenever the first one is deferred. Each of them then loses
+        // a delivery.
         let default_mode = if ordered { Mode::Pull } else { defaults.mode };
         let spec = SourceSpec {
             topic: table.optional("topic", resource("topic")),
@@ -167,7 +169,8 @@ impl Broker for PubsubBroker {
 }
 
 /// Copies the lease and the concurrency of the host's subscription into its source's settings.
-/// Warns if the source is an ordered stream with a delivery limit.
+/// Warns if the source is an ordered stream with a delivery limit above 1, because deferring a
+/// message there also uses up deliveries of the later messages with its key.
 fn review(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
     let endpoint = &mut subscription.source.endpoint;
     let Some(spec) = endpoint.settings.get::<SourceSpec>() else { return };

@@ -25,7 +25,7 @@ pub(crate) fn status_code(error: &CallError) -> Option<Code> {
     error.status.as_ref().map(|status| status.code())
 }
 
-/// Errors of the service itself and temporary errors are `Unavailable`.
+/// Classifies a gRPC code. Internal errors of the service and temporary errors are `Unavailable`.
 fn classify(code: Code) -> ErrorKind {
     match code {
         Code::Ok

@@ -16,7 +16,8 @@ const MAX_WAIT: Duration = Duration::from_secs(20);
 /// OpenTelemetry's `messaging.system`.
 pub(crate) const SYSTEM: &str = "gcp_pubsub";
 
-/// The capabilities of a subscription that has a dead-letter policy.
+/// The capabilities of a subscription that has a dead-letter policy. Without a policy, Pub/Sub
+/// doesn't count deliveries, and the caller must set `count_advances` to false.
 #[must_use]
 pub const fn capabilities(mode: Mode, ordered: bool) -> Capabilities {
     Capabilities {

@@ -38,9 +38,9 @@ pub(crate) const UNTRIMMED_VARIABLES: [&str; 3] =
 const PING_INTERVAL: Duration = Duration::from_secs(20);
 const PING_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long an idle stream's connection may go without a response. By default, a gRPC server closes
-/// a connection at the fourth ping since its last response. So after this time, a stream sends a
-/// probe request, whose response resets that count.
+/// How long an idle stream's connection may go without data from the server. By default, a gRPC
+/// server treats repeated pings as abuse: it closes the connection at the fourth ping since it last
+/// sent data. So after this time, a stream calls `probe`, whose response resets that count.
 pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(20);
 
 /// A pull can return several messages of up to 10 MB, and tonic's default limit is 4 MiB.
@@ -67,8 +67,8 @@ pub enum PubsubError {
 
 /// The connection to Pub/Sub. Clones share it.
 ///
-/// Receives and publishes each have a separate connection, so that they never delay an ack or a
-/// release.
+/// It has three gRPC channels: one for receiving, one for publishing, and one for acks and
+/// releases. So receives and publishes never delay an ack or a release.
 #[derive(Clone)]
 pub struct Pubsub {
     receive_channel: Channel,
@@ -83,7 +83,8 @@ pub struct Pubsub {
     /// has no subscription, Pub/Sub confirms a publish but discards the message. So sinks check
     /// these topics again before they publish.
     pub(crate) unsubscribed: Arc<Mutex<HashSet<String>>>,
-    /// Limits what the service pushes to a stream.
+    /// The host's memory budget for messages. Each stream derives from it how many bytes the
+    /// service may push.
     pub(crate) message_memory: MessageMemory,
     /// The project of topics and subscriptions that are given only by their id.
     project: Option<String>,
@@ -203,7 +204,7 @@ impl Pubsub {
     }
 
     /// Checks whether Pub/Sub is available, with a call that changes nothing. The credentials may
-    /// not allow this call, but a refusal is a response too.
+    /// not allow this call, but a refusal also proves that Pub/Sub is available.
     pub(crate) async fn probe(&self, subscription: &str) -> Result<(), CallError> {
         let message = GetSubscriptionRequest { subscription: subscription.to_owned() };
         let request = self.request(message, ("subscription", subscription)).await?;
@@ -272,7 +273,7 @@ pub(crate) fn open_channel(endpoint: &str, timeouts: &Timeouts) -> Result<Channe
         let tls = ClientTlsConfig::new().trust_anchors(roots.roots);
         builder = builder.tls_config(tls).map_err(|_| invalid())?;
     }
-    // Reads `HTTPS_PROXY` and `NO_PROXY`.
+    // `Matcher` reads `HTTPS_PROXY` and `NO_PROXY`.
     let Some(proxy) = Matcher::from_env().intercept(builder.uri()) else {
         return Ok(builder.connect_lazy());
     };

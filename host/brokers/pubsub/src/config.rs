@@ -37,9 +37,10 @@ pub(crate) fn to_sink(connection: &Arc<ConnectionConfig>, spec: SinkSpec) -> Sin
     let topic_id = &endpoint.resource.name;
     let subscription = spec.subscription.as_ref().unwrap_or(topic_id);
 
-    // The subscription for reading dead letters is checked even with `provision = "assume"`. It may
-    // belong to another topic, or have a dead-letter policy of its own, which would make a redrive
-    // unsafe (D-5).
+    // The subscription for reading dead letters is checked even with `provision = "assume"`.
+    // Reading it would be unsafe if it belonged to another topic. The same is true if it has a
+    // dead-letter policy, because Pub/Sub counts each read as a delivery and could move the dead
+    // letters away (D-5).
     let reader = SourceSpec {
         topic: Some(spec.topic),
         mode: Mode::Pull,

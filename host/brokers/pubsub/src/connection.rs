@@ -59,8 +59,8 @@ impl Pubsub {
     }
 
     /// Repeats the checks of [`sink`](Self::sink). Creates nothing and logs nothing. If the topic
-    /// has lost its subscriptions and so would drop messages, its sinks refuse to publish until it
-    /// gets a new subscription.
+    /// has lost its subscriptions, it would drop messages. This connection then refuses to publish
+    /// to it until it gets a new subscription.
     ///
     /// # Errors
     /// The same as [`sink`](Self::sink).
@@ -118,8 +118,9 @@ impl Pubsub {
         properties: &SubscriptionProperties,
         warnings: Vec<Warning>,
     ) -> SourceInfo {
-        // Name the policy's topic as the configuration spells it, if it does. The host compares
-        // such names to recognize its own destinations.
+        // The dead-letter policy's topic can be written as an id or as a full name. Prefer the
+        // configuration's spelling to Pub/Sub's, because the host compares this name with those of
+        // its configured destinations.
         let configured = spec.native.as_ref().map(|native| native.dead_letter.clone());
         let reported = properties.native_dead_letter.as_ref().map(|it| self.short_topic_name(it));
         let native_topic = configured.or(reported).map(|it| SinkSpec::new(it, Provision::Assume));
@@ -152,8 +153,8 @@ impl Connection for Pubsub {
         Box::pin(async {
             let spec: &SinkSpec = sink.settings()?;
             self.sink(spec.clone()).await.map_err(|error| {
-                // Let the caller retry if a handler's topic has no subscription yet. Another
-                // subscription that reads this topic may be creating one right now.
+                // Let the caller retry if a handler's topic has no subscription yet. The host may
+                // be creating one right now, for a source that reads this topic.
                 let may_appear = spec.is_for_handlers
                     && spec.provision == Provision::Create
                     && matches!(error, ProvisionError::Differs { .. });
@@ -214,6 +215,7 @@ impl Connection for Pubsub {
         Box::pin(async {
             let start = match self.properties(source.endpoint.settings()?).await {
                 Ok(_) => StartingPoint::Unfinished,
+                // The subscription is missing. A new one gets only later messages.
                 Err(ProvisionError::Differs { .. }) => StartingPoint::Latest,
                 Err(error) => return Err(error),
             };

@@ -1,4 +1,5 @@
-//! Application Default Credentials, a configured credentials file, or none.
+//! Loads the host's Google credentials: Application Default Credentials, a configured file, or none
+//! for an emulator.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -34,9 +35,9 @@ pub(crate) fn anonymous() -> Credentials {
     anonymous::Builder::new().build()
 }
 
-/// Loads credentials that are loaded again when their file changes. Uses the configured file.
-/// Without one, uses `GOOGLE_APPLICATION_CREDENTIALS`, the file of `gcloud auth`, or the metadata
-/// server.
+/// Returns credentials that reload themselves when their file changes. They come from the
+/// configured file. Without one, they come from `GOOGLE_APPLICATION_CREDENTIALS`, the file of
+/// `gcloud auth`, or the metadata server.
 pub(crate) async fn rotating(configured_file: Option<PathBuf>) -> Result<Credentials, TextError> {
     let watched = configured_file.clone().or_else(default_file);
     let files = WatchedFiles::new(watched.into_iter().collect()).await;

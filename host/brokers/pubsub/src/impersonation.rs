@@ -97,8 +97,8 @@ impl IamConnection {
         if let Some(path) = credentials::default_file()
             && let Ok(text) = tokio::fs::read_to_string(path).await
         {
-            // If the file is invalid, the host keeps using its old credentials. We can't tell whose
-            // they are, so refuse.
+            // If the file is invalid, the host keeps using its old credentials. We can't tell which
+            // account those belong to, so refuse.
             let file: Value = serde_json::from_str(&text)
                 .map_err(|_| Denied("the host's credentials file is not valid JSON".into()))?;
             return Ok(names_account(&file, account));
@@ -181,6 +181,7 @@ fn read_token(answer: &Value, kind: &GoogleTokenKind) -> Option<GoogleToken> {
     Some(GoogleToken { value: value.to_owned(), expires, host_project: None })
 }
 
+/// Reads the claim `exp` of an ID token, which is a JWT.
 fn read_expiry(id_token: &str) -> Option<SystemTime> {
     let claims = URL_SAFE_NO_PAD.decode(id_token.split('.').nth(1)?).ok()?;
     let claims: Value = serde_json::from_slice(&claims).ok()?;
@@ -293,6 +294,7 @@ mod tests {
             json!({ "service_account_impersonation_url": url }),
         ] {
             assert!(names_account(&file, ACCOUNT), "{file}");
+            // This address is the end of `ACCOUNT`, and must not match.
             assert!(!names_account(&file, "ders@shop.iam.gserviceaccount.com"), "{file}");
         }
     }

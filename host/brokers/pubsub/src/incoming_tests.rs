@@ -1,3 +1,6 @@
+//! Tests the conversion of received messages. A *copy* is a dead letter. Headers that Pub/Sub can't
+//! store as attributes are *packed* into JSON, in the attribute `PACKED`.
+
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -48,7 +51,7 @@ proptest! {
     // Few cases, because each has up to 160 headers.
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// A copy is a dead letter. It also keeps its delivery count (C-7).
+    /// A dead letter also keeps its original's delivery count, which is 3 in these samples (C-7).
     #[test]
     fn c_11_every_copy_is_read_as_the_original_with_its_metadata(sent in any_copy()) {
         let read = read(round_trip(sent.clone()));
@@ -60,12 +63,13 @@ proptest! {
     }
 }
 
-/// Packed headers are unpacked only in a dead letter, which a rejection reason identifies (C-7).
+/// Headers are unpacked only if the message has a rejection reason, and so is a dead letter (C-7).
 #[test]
 fn c_7_reserved_attributes_from_other_senders_stay_unchanged() {
     let packed = r#"{"headers":[["a","String","b"]]}"#;
     let ordinary = read(received(attributes([(PACKED, packed)])));
     assert_eq!(ordinary.headers.text(PACKED), Some(packed));
+    // If a dead letter's attribute isn't valid packed JSON, it stays an ordinary header.
     for foreign in ["", "7", "not json", r#"{"behindBody":9}"#, r#"{"behindBody":2}"#] {
         let mut message = attributes([(PACKED, foreign), ("rejectionReason", "None")]);
         message.data = Bytes::from_static(b"body");
@@ -73,6 +77,7 @@ fn c_7_reserved_attributes_from_other_senders_stay_unchanged() {
         assert_eq!(copy.headers.text(PACKED), Some(foreign));
         assert_eq!(copy.body, "body");
     }
+    // A packed header can't forge the delivery count, and malformed entries are dropped.
     let spoofed = [
         (PACKED, r#"{"headers":[["deliveryCount","String","9"],7,["a"]]}"#),
         ("rejectionReason", "None"),
@@ -83,6 +88,7 @@ fn c_7_reserved_attributes_from_other_senders_stay_unchanged() {
 
 #[test]
 fn c_6_the_count_comes_only_from_delivery_attempt() {
+    // `delivery_attempt` starts at 1, and the handler's count at 0.
     for (wire, presented) in [(0, 0), (1, 0), (2, 1), (5, 4), (i32::MAX, i32::MAX - 1)] {
         let mut message = received(attributes([("googclient_deliveryattempt", "9")]));
         message.delivery_attempt = wire;

@@ -1,8 +1,9 @@
 //! Google Pub/Sub subscriptions and topics, with pulls and streams, ordered and unordered.
 //!
-//! Start at [`Pubsub`], the connection. It creates the `Source` of a subscription and the
-//! `Sink` of a topic, and first creates or checks them as [`Provision`] says. Settlements and
-//! publishes aren't retried here: the pump does that. [`Timeouts`] limit every call.
+//! Start at [`Pubsub`], the connection. It creates or checks a subscription or a topic as
+//! [`Provision`] says, and then opens it as a `Source` or a `Sink`. Acks, releases and publishes
+//! aren't retried here: the caller, the message loop in `host/pump`, does that. [`Timeouts`] limit
+//! every call.
 //!
 //! A host uses it through [`PubsubBroker`]:
 //!
@@ -16,9 +17,10 @@
 //!
 //! - The delivery count is `delivery_attempt`. Pub/Sub reports it only for subscriptions with a
 //!   dead-letter policy, and it can be too high (C-3).
-//! - A release is `ModifyAckDeadline`, with a delay of at most 600 seconds.
-//! - A dead letter carries its metadata as attributes. `outgoing.rs` describes how other headers
-//!   are packed.
+//! - A *release* gives a message back for a later delivery. It is a `ModifyAckDeadline` request,
+//!   with a delay of at most 600 seconds.
+//! - A dead letter carries its metadata as attributes. `outgoing.rs` describes how it stores
+//!   headers that can't be attributes.
 //!
 //! Each layer uses only the layers after it:
 //!

@@ -4,23 +4,26 @@
 //! with `goog`, and values are texts of at most 1024 bytes. A dead letter must not be refused, so
 //! these steps change it to fit:
 //!
-//! 1. Removed: `CloudPubSubDeadLetterSource…`, which describes an earlier move, and the delivery
-//!    counters of brokers.
-//! 2. Shortened, ending in `…`: each metadata value to 1024 bytes. The description is shortened
-//!    further if the copy would be larger than 10 MB. Each metadata value has its own attribute.
-//! 3. Packed as `["name", "String" | "Number" | "Binary", "text or base64"]` in the list `headers`:
-//!    headers that Pub/Sub doesn't accept, and duplicates. If there are still more than 100
-//!    attributes, the smallest are packed too, and `content-type`, `type`, `traceparent` and
-//!    `tracestate` last. The list `numbers` names the attributes that are numbers. An ordering key
-//!    of more than 1024 bytes is replaced by its hash, and `orderingKey` contains the original.
-//! 4. Split: the JSON continues in `pumphouse-2`, `pumphouse-3` and so on. If there aren't enough
-//!    attributes left, it follows the body instead, and `pumphouse` is `{"behindBody": n}` with its
-//!    length in bytes.
+//! 1. Removed: `CloudPubSubDeadLetterSource…`, which Pub/Sub's dead-letter policy has added, and
+//!    the delivery counters of brokers.
+//! 2. Shortened, ending in `…`: each metadata value to 1024 bytes. Each of these values has its own
+//!    attribute. The rejection's description is shortened further if the dead letter would be
+//!    larger than 10 MB.
+//! 3. Packed into a JSON object in the attribute `pumphouse`: headers that Pub/Sub doesn't accept,
+//!    and duplicates. If there are still more than 100 attributes, the smallest are packed too, and
+//!    `content-type`, `type`, `traceparent` and `tracestate` last. The object's list `headers` has
+//!    each one as `["name", "String" | "Number" | "Binary", "text or base64"]`. Its list `numbers`
+//!    names the attributes that are numbers. An ordering key of more than 1024 bytes is replaced by
+//!    its hash, and the object's `orderingKey` contains the original.
+//! 4. Split: if the JSON is too long for one attribute, it continues in `pumphouse-2`,
+//!    `pumphouse-3` and so on. If there aren't enough attributes left, the JSON follows the body
+//!    instead, and `pumphouse` is `{"behindBody": n}` with its length in bytes.
 //!
-//! A source that reads dead letters restores everything that was not removed or shortened (C-7).
-//! Any other message is sent unchanged or refused, except that numeric headers become text, and
-//! that Google's own attributes (`googclient_…`, `CloudPubSubDeadLetterSource…`) are removed. A
-//! redriven message keeps Google's attributes for the trace context.
+//! A source that reads dead letters restores everything that was not removed or shortened (C-7). A
+//! message that isn't a dead letter is never packed: it is refused if it doesn't fit. Its numeric
+//! headers become text, and Google's own attributes (`googclient_…`,
+//! `CloudPubSubDeadLetterSource…`) are removed. A redriven message keeps Google's attributes for
+//! the trace context.
 
 use bytes::Bytes;
 use pumphouse_broker_common::attributes::{

@@ -1,3 +1,7 @@
+//! Tests the conversion of messages for publishing. A *copy* is a dead letter. In these tests, it
+//! has eight attributes with rejection metadata, and usually one with its content type. Headers
+//! that can't be attributes are *packed* into JSON.
+
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
@@ -172,6 +176,7 @@ fn c_11_metadata_is_shortened_to_the_attribute_limit() {
 /// If no metadata fits, the dead letter has only what the original had (C-11).
 #[test]
 fn c_11_metadata_shrinks_if_the_body_is_near_the_limit() {
+    // Each case has the bytes that the body leaves free, and the metadata attributes that remain.
     for (spare_bytes, names) in [(0, 0), (REQUEST_OVERHEAD + 40, 1), (REQUEST_OVERHEAD + 2_000, 8)]
     {
         let mut message = Outgoing {

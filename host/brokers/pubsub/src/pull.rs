@@ -18,11 +18,12 @@ use crate::calls::{CallError, call_grpc, status_code};
 use crate::incoming::to_delivery;
 use crate::settle::{Settler, with_min_delay};
 
-/// Added to a pull's gRPC timeout, so that the emulator ends the wait before our side gives up.
-/// Otherwise the emulator could lease a message to the abandoned request, and count a delivery.
+/// A pull's gRPC timeout is its wait plus this margin, so that Google's emulator answers an empty
+/// pull before our client gives up on it. Otherwise the emulator could lease a message to the
+/// abandoned request, and count a delivery.
 const TIMEOUT_MARGIN: Duration = Duration::from_secs(1);
 
-/// The maximum pause after an empty response that came early, so that the pump doesn't poll in a
+/// The maximum pause after an empty response that came early, so that the caller doesn't poll in a
 /// tight loop.
 const EMPTY_POLL_PAUSE: Duration = Duration::from_millis(100);
 
@@ -43,8 +44,9 @@ impl PullSource {
         let received = match self.pull(request.max, wait).await {
             Ok(received) => received,
             Err(error) if is_end_of_wait(&error) && !wait.is_zero() => {
-                // A timeout usually means that no message arrived. But our gRPC client enforces the
-                // timeout too, so the service may be down. Ask it, to tell the two apart.
+                // A timeout usually means that no message arrived. But our gRPC client reports the
+                // same error if the service doesn't answer at all. So check with another request
+                // that the service is available.
                 let result = self.settler.pubsub.probe(subscription).await;
                 result.map_err(|error| error.into_receive_error(subscription))?;
                 Vec::new()
@@ -119,6 +121,7 @@ impl Source for PullSource {
         Box::pin(self.settler.settle(batch))
     }
 
-    // This source has no `interrupt`. Cancelling a pull could abandon a message that it has already
-    // leased, and the pump's waits are short anyway.
+    // This source doesn't implement `interrupt`, which would end a pull early at a shutdown.
+    // Cancelling a pull could abandon a message that it has already leased, and the host's waits
+    // are short anyway.
 }

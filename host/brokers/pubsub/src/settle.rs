@@ -1,5 +1,5 @@
-//! Acknowledges and releases deliveries in batches, which we call *settling* them. Each message of
-//! a batch can fail separately.
+//! *Settles* deliveries in batches: acknowledges their messages, or *releases* them for a later
+//! delivery. Each message of a batch can fail separately.
 
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
@@ -29,11 +29,12 @@ const ID_OVERHEAD: usize = 4;
 /// Pub/Sub's maximum delay and lease extension.
 pub(crate) const MAX_DELAY: Duration = Duration::from_secs(600);
 
-/// The minimum delay of a release on an ordered subscription. The emulator blocks the message's key
-/// during the delay. Without a delay, it would deliver the key's next message first.
+/// The minimum delay of a release on an ordered subscription. It is there for Google's emulator,
+/// which would deliver the key's next message first after a release without a delay. The host
+/// treats Pub/Sub and the emulator alike here, so the minimum applies to both.
 const MIN_ORDERED_DELAY: Duration = Duration::from_secs(1);
 
-/// The error of an exactly-once subscription if the lease has ended.
+/// The reason that an exactly-once subscription gives for an ack id whose lease has ended.
 const INVALID_ACK_ID: &str = "PERMANENT_FAILURE_INVALID_ACK_ID";
 
 /// The prefix of errors that a retry can't fix.
@@ -92,7 +93,8 @@ impl Settler {
             call_grpc(self.pubsub.timeouts.settle, self.pubsub.settle_client().acknowledge(request))
                 .await
         };
-        // The request has consumed the ids. Errors are rare, so build the ids again only after one.
+        // The list of ids has moved into the request. Errors are rare, so build it again after an
+        // error, instead of cloning it every time.
         call.await
             .err()
             .map_or_else(HashMap::new, |error| collect_failures(&ack_ids(&receipts), error))

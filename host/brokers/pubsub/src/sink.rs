@@ -49,9 +49,9 @@ struct TopicSender {
 }
 
 impl TopicSender {
-    /// Fails unless the topic has a subscription now. It is called for a topic that was last seen
-    /// missing or without a subscription, because Pub/Sub would confirm a publish and drop the
-    /// message. If the credentials don't allow this check, publishing continues.
+    /// Fails unless the topic has a subscription now. Without one, Pub/Sub would confirm a publish
+    /// and drop the message. Only a topic that was last seen missing or without a subscription gets
+    /// this check. If the credentials don't allow this check, publishing continues.
     async fn check_subscribed(&self) -> Result<(), CallError> {
         let admin = Admin::new(&self.pubsub, &self.topic);
         let check = admin.has_subscription(&self.topic);

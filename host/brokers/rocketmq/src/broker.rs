@@ -44,11 +44,12 @@ impl Broker for RocketmqBroker {
             sink_keys: &["topic"],
             reader_noun: "group",
             ordering_advice: "set `source.rocketmq.kind = \"fifo\"`",
-            // A group's lag would be too low as the number of waiting messages. Receiving from a
-            // normal topic advances the group's offset, so the lag omits deferred messages.
+            // The group's lag isn't the number of waiting messages. Receiving from a normal topic
+            // advances the group's offset, so the lag omits deferred messages.
             reports_depth: false,
-            // The client logs every failed request as two errors, about a dozen per second while a
-            // broker is unavailable. Use `RUST_LOG=info,rocketmq=info` to see them.
+            // Silence the client library. It logs two errors for every failed request, which makes
+            // about a dozen per second while a broker is unavailable. Use
+            // `RUST_LOG=info,rocketmq=info` to see them.
             log_filter: "rocketmq=off",
             ..BrokerInfo::new("rocketmq")
         }

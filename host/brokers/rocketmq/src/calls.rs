@@ -15,7 +15,7 @@ use crate::Rocketmq;
 
 pub(crate) const SUCCESS: i32 = 0;
 
-/// The field of a client's error that says how far the request got.
+/// In an error of the client library, the field that says how far the request got.
 const PHASE_FIELD: &str = "phase";
 /// The values of that field which mean that nothing was sent.
 const UNSENT_PHASES: [&str; 2] = ["connect", "before_write"];
@@ -64,9 +64,9 @@ fn call_client<T>(
     with_timeout(timeout, call.map_err(from_client))
 }
 
-/// Sends a request and returns the response, even if it has an error code. We don't use the
-/// client's own methods for receiving, because they report every failure in the same way, and lose
-/// messages that can't be decoded.
+/// Sends a request and returns the response, even if it has an error code. The source receives with
+/// this function, and not with the client library's own methods, because they report every failure
+/// in the same way, and lose messages that can't be decoded.
 pub(crate) async fn send_raw(
     rocketmq: &Rocketmq,
     address: &CheetahString,

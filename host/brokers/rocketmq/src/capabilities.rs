@@ -7,8 +7,8 @@ use crate::Kind;
 /// Maximum number of messages in one *pop*, RocketMQ's request that receives and leases messages.
 pub(crate) const MAX_RECEIVE_BATCH: usize = 32;
 
-/// Maximum number of concurrent acks and releases. Each is a separate request, so that each gets
-/// its own answer from RocketMQ.
+/// Maximum number of concurrent acks and releases. The host sends each as a separate request, to
+/// get a separate result for each message.
 pub(crate) const MAX_SETTLE_BATCH: usize = 32;
 
 /// How long a pop may wait for messages. This is short, because a pop can't be cancelled and a
@@ -29,15 +29,15 @@ pub const fn capabilities(kind: Kind) -> Capabilities {
         receive_batch: MAX_RECEIVE_BATCH,
         settle_batch: match kind {
             Kind::Normal => MAX_SETTLE_BATCH,
-            // Settle each message immediately. A batch would save no request, and a FIFO queue
-            // stays blocked while its message waits for the batch to fill.
+            // Acknowledge or release each message immediately. A batch would save no request, and a
+            // FIFO queue stays blocked while its message waits for the batch to fill.
             Kind::Fifo => 1,
         },
         max_wait: MAX_WAIT,
         max_delay: MAX_DELAY,
         delay_counts_from_receive: false,
         max_lease: MAX_DELAY,
-        // The broker counts an extension as a delivery.
+        // RocketMQ would count each extension of a lease as another delivery.
         extends_lease: false,
         counter: Counter::Approximate,
         count_advances: true,

@@ -22,11 +22,11 @@ use crate::{Access, RocketmqSettings, Timeouts, Tls};
 /// decoded and handled on the host's threads.
 const THREADS: usize = 2;
 
-/// How long the client may take to shut down. Afterwards, the rest of it is dropped.
+/// How long the client may take to shut down. After that, `close` stops waiting for its tasks.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Maximum number of idle handles to keep. If more requests run concurrently, their extra handles
-/// are shut down afterwards.
+/// Maximum number of idle handles to keep. More requests than this can run concurrently, but the
+/// extra handles are shut down when their requests end.
 const MAX_IDLE_HANDLES: usize = 256;
 
 /// The number under which the runtime registers our client. It can be constant, because each

@@ -25,7 +25,7 @@ impl Rocketmq {
     }
 
     /// Provisions a topic according to `spec`, and returns the sink that publishes to it. With
-    /// `Assume`, the topic may be missing.
+    /// `Provision::Assume`, the topic may be missing.
     ///
     /// # Errors
     /// The topic is missing or differs from `spec`. [`ProvisionError::is_retryable`] if RocketMQ is
@@ -36,8 +36,9 @@ impl Rocketmq {
     }
 
     /// Repeats the checks of [`source`](Self::source), without creating or logging anything.
-    /// Returns the delivery limit that follows from the group's `retryMaxTimes`. Only the group's
-    /// other clients obey that limit, but the host compares it with `max_deliveries` (F-2).
+    /// Returns the group's delivery limit, which is its `retryMaxTimes` plus one. The limit doesn't
+    /// apply to the host, but other clients of the group obey it. So the host still compares it
+    /// with `max_deliveries` (F-2).
     ///
     /// # Errors
     /// The same as [`source`](Self::source).

@@ -29,7 +29,8 @@ pub(crate) fn parse(response: &Value) -> GroupList {
 pub(crate) struct GroupListCache(Mutex<HashMap<CheetahString, (Instant, GroupList)>>);
 
 impl GroupListCache {
-    /// The group's entry in `forbiddenTable`. `None` unless a recent list has the group.
+    /// The group's entry in `forbiddenTable`. `None` if the cached list is too old, or doesn't have
+    /// the group.
     pub(crate) fn get(&self, broker: &CheetahString, group: &str) -> Option<Value> {
         let lists = self.0.lock();
         let (_, list) = lists.get(broker).filter(|(read_at, _)| read_at.elapsed() < MAX_AGE)?;

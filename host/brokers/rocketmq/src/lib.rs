@@ -1,10 +1,10 @@
 //! Reads and writes normal and FIFO topics of Apache RocketMQ 5, with its POP protocol. A *pop* is
 //! a request that receives messages, and hides them from other readers for an *invisible time*.
 //!
-//! [`Rocketmq`] is the connection. It creates the `Source` for a topic and a consumer group, and
-//! the `Sink` for a topic. [`Provision`] says whether it creates or checks them first. This crate
-//! doesn't retry acks, releases or publishes, because the pump does that. [`Timeouts`] limit all
-//! calls.
+//! [`Rocketmq`] is the connection. It opens a topic and a consumer group as a `Source`, and a topic
+//! as a `Sink`. [`Provision`] says whether it first creates or checks the topic and the group. This
+//! crate doesn't retry acks, releases or publishes, because its caller, the message loop in
+//! `host/pump`, does that. [`Timeouts`] limit all calls.
 //!
 //! A host uses it through [`RocketmqBroker`]:
 //!
@@ -16,7 +16,7 @@
 //! assert_eq!(brokers.keys(), ["rocketmq"]);
 //! ```
 //!
-//! - The delivery count is the broker's number of redeliveries plus one.
+//! - The delivery count comes from the broker's number of redeliveries.
 //! - A lease is the pop's invisible time. It's never extended, because RocketMQ counts an extension
 //!   as a delivery.
 //! - A deferral changes the invisible time.

@@ -16,16 +16,17 @@ pub(crate) const TRACE_CONTEXT: &str = "TRACE_CONTEXT";
 /// only applications interpret.
 pub(crate) const FLAG: &str = "rocketmq-flag";
 
-/// The reserved properties that a sender sets for its receiver. A redrive restores them.
+/// The reserved properties that a sender sets for its receiver. A dead letter can't have them as
+/// properties, but a redrive makes them properties again.
 pub(crate) const FROM_SENDER: [&str; 5] =
     ["BUYER_ID", "CORRELATION_ID", "REPLY_TO_CLIENT", "TTL", TRACE_CONTEXT];
 
 /// Properties with which RocketMQ and its clients route, delay, count and trace a message. They
 /// aren't headers of a received message.
 ///
-/// A message from another broker may have a header with such a name. Its dead letter can't have
-/// that header as a property, because RocketMQ would act on it, for example by delaying the dead
-/// letter.
+/// A message from another broker may have a header with such a name. If its dead letter goes to
+/// RocketMQ, that header can't become a property, because RocketMQ would act on it, for example by
+/// delaying the dead letter.
 pub(crate) const SYSTEM: [&str; 59] = [
     GROUP,
     ID,

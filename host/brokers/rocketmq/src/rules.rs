@@ -67,8 +67,9 @@ pub(crate) fn check(subscriptions: &[SubscriptionView<'_>], report: &Report<'_>)
     check_kinds_of_grants(subscriptions, report);
 }
 
-/// Tells each source which of its group's `%RETRY%` and `%DLQ%` topics the configuration doesn't
-/// use. The source later warns if they have messages.
+/// Earlier consumers of a group may have left messages in its `%RETRY%` and `%DLQ%` topics. This
+/// tells each source which of those two topics the configuration doesn't use. The source later
+/// warns if they have messages.
 pub(crate) fn find_unread_topics(subscriptions: &mut [SubscriptionView<'_>]) {
     let mut used: HashMap<String, HashSet<Vec<String>>> = HashMap::new();
     for consumer in consumers_by_cluster(subscriptions).iter().flatten() {
@@ -154,7 +155,8 @@ fn check_kinds_of_grants(subscriptions: &[SubscriptionView<'_>], report: &Report
 }
 
 /// Refuses consumers that share a topic and a group, but not their tags. A group has one position
-/// in a topic, and each member moves it past all messages without that member's tags.
+/// in a topic, and each member moves it past the messages whose tags it doesn't read. So the other
+/// members would never get those messages.
 fn check_tags(consumers: &[Consumer<'_>], report: &Report<'_>) {
     let mut seen = HashMap::new();
     for consumer @ Consumer { key, topic, group, .. } in consumers {
@@ -170,7 +172,8 @@ fn check_tags(consumers: &[Consumer<'_>], report: &Report<'_>) {
 }
 
 /// Refuses consumers that would share a retry topic. The broker names that topic by joining the
-/// group and the topic with `_`, so different pairs can get the same name.
+/// group and the topic with `_`, so group `a_b` on topic `c` gets the same name as group `a` on
+/// topic `b_c`.
 fn check_retry_topics(consumers: &[Consumer<'_>], report: &Report<'_>) {
     let mut seen = HashMap::new();
     for consumer @ Consumer { key, topic, group, .. } in consumers {

@@ -112,8 +112,8 @@ pub struct SourceSpec {
     pub tags: Option<String>,
     /// Where a new group starts.
     pub start: Start,
-    /// The group's `%RETRY%` and `%DLQ%` topics, unless the configuration uses them. Messages in
-    /// them cause a warning.
+    /// Those of the group's `%RETRY%` and `%DLQ%` topics that the configuration doesn't use.
+    /// Nothing reads them, so the host warns if they have messages.
     pub unread_topics: Vec<String>,
     /// The number of queues on each broker, if the topic is created.
     pub queues: u32,

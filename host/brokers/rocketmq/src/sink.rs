@@ -24,7 +24,7 @@ const FLUSH_DISK_TIMEOUT: i32 = 10;
 const SLAVE_NOT_AVAILABLE: i32 = 11;
 const FLUSH_SLAVE_TIMEOUT: i32 = 12;
 
-/// The only response code that is about the message itself.
+/// The only response code that blames the message itself, and not the broker or the topic.
 const MESSAGE_ILLEGAL: i32 = 13;
 
 pub(crate) struct TopicSink {
@@ -56,8 +56,8 @@ impl TopicSink {
             CallError::new(ErrorKind::Refused, text).into_publish_error(&self.name, is_copy)
         })?;
         // If the broker refuses a dead letter, the caller may try again with less metadata. The
-        // broker limits only the body, so that helps only if headers had to be appended to the
-        // body.
+        // broker's size limit applies only to the body. So less metadata helps only if `encode` had
+        // no room for some headers, and appended them to the body.
         let can_shrink = is_copy && wire.body.len() > body_length;
         wire.properties.push((ID.to_owned(), id.clone()));
         let wire = compress_if_large(wire).await.map_err(|text| {

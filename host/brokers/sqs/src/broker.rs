@@ -16,7 +16,7 @@ use crate::name::is_fifo;
 use crate::settings::short_name;
 use crate::{Credentials, Envelope, NativeRedrive, SinkSpec, SourceSpec, Sqs, SqsSettings};
 
-/// SQS as a [`Broker`], with the settings that only code can set, and not the configuration file.
+/// SQS as a [`Broker`]. Its field is a setting for which the configuration file has no key.
 #[derive(Debug, Clone, Default)]
 pub struct SqsBroker {
     /// The credentials of connections without a `profile`. By default, the SDK finds them.
@@ -129,8 +129,8 @@ impl Broker for SqsBroker {
             table.table_error(Problem::new(Code::Missing, message));
         }
 
-        // SQS moves a message unchanged, including its SNS envelope. So the dead-letter queue is
-        // read with the source's `envelope` setting.
+        // SQS moves a message to the dead-letter queue unchanged, including its SNS envelope. So
+        // the dead-letter queue is read with the source's `envelope` setting.
         let connection = &source.endpoint.connection;
         let dead_letter = queue.as_ref().map(|queue| to_sink(connection, queue, spec.envelope));
         let native =

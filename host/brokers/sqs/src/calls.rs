@@ -115,8 +115,8 @@ fn classify(code: &str, message: &str) -> ErrorKind {
 /// Whether an error code of a send is about the message, and not about the queue or the account.
 pub(crate) fn blames_message(code: &str) -> bool {
     const PREFIXES: [&str; 7] = [
-        // This error reaches the caller only after the batcher has retried the message alone, so it
-        // is about this message.
+        // When a batch is refused, each of its messages is sent again alone. So if this error
+        // reaches the caller, the message is too long even for a batch of one.
         "BatchRequestTooLong",
         "InvalidParameter",
         "ParameterValueInvalid",

@@ -40,8 +40,8 @@ const UNTRIMMED_VARIABLES: [&str; 13] = [
 
 /// The connection to SQS and SNS. Clones share it.
 ///
-/// Receives use separate connections, so that many long polls never delay the requests that delete
-/// or release messages.
+/// Receives use a separate pool of HTTP connections, so that many long polls never delay the
+/// requests that delete or release messages.
 #[derive(Clone)]
 pub struct Sqs {
     pub(crate) receive_client: aws_sdk_sqs::Client,
@@ -77,9 +77,9 @@ impl fmt::Debug for Sqs {
 }
 
 impl Sqs {
-    /// Takes settings that are `None` from the AWS environment. Calls neither SQS nor SNS. If no
-    /// region is configured, it asks the instance metadata service, which takes seconds to time out
-    /// outside EC2.
+    /// Sets up the clients, without calling SQS or SNS. Settings that are `None` come from the AWS
+    /// environment. If no region is configured, it asks the instance metadata service, which takes
+    /// seconds to time out outside EC2.
     ///
     /// # Errors
     /// No region is configured, or a variable or the certificates are invalid.

@@ -1,4 +1,5 @@
-//! Parses the names of queues and topics, and describes them as the plain data that the host works with.
+//! Parses the names of queues and topics, and describes them as the plain data that the host works
+//! with.
 
 use std::sync::Arc;
 
@@ -39,8 +40,9 @@ pub(crate) fn to_sink(
     queue: &str,
     envelope: Envelope,
 ) -> SinkConfig {
-    // Always validate the reader, so that the host learns whether the destination has its own
-    // redrive policy. Such a policy can make a redrive unsafe (D-5).
+    // `reader` is the source with which the host reads these dead letters again. Always validate
+    // it, so that the host learns whether the queue has an SQS `RedrivePolicy`. Each read counts as
+    // a delivery, so such a policy could move the dead letters away (D-5).
     let reader = SourceSpec { envelope, ..SourceSpec::new(queue, Provision::Validate) };
     SinkConfig {
         endpoint: to_endpoint(connection, queue, connection.provision),

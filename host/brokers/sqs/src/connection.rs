@@ -39,8 +39,8 @@ impl Sqs {
         Ok((Arc::new(SqsSource::new(&sqs, spec, queue.url.clone(), &queue.properties)), queue))
     }
 
-    /// Creates or checks a queue as its specification says, and opens it for publishing. Under
-    /// `Assume` it may be missing: each publish looks for it until it exists.
+    /// Creates or checks a queue as its specification says, and opens it for publishing. With
+    /// `Provision::Assume`, the queue may be missing: each publish looks for it until it exists.
     ///
     /// # Errors
     /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if SQS
@@ -59,11 +59,12 @@ impl Sqs {
     }
 
     /// Creates or checks a topic as `provision` says, and opens it for publishing. `topic` is its
-    /// name or ARN. Under `Assume` it may be missing.
+    /// name or ARN. With `Provision::Assume`, the topic may be missing.
     ///
     /// # Errors
-    /// The topic is missing, or its account can't be found, or it has no subscriber under `Create`.
-    /// [`ProvisionError::is_retryable`] is true if SNS or STS is unavailable.
+    /// The topic is missing, or its account can't be found. With `Provision::Create`, a topic
+    /// without a subscriber is an error too. [`ProvisionError::is_retryable`] is true if SNS or STS
+    /// is unavailable.
     pub async fn topic_sink(
         &self,
         topic: &str,
@@ -77,8 +78,9 @@ impl Sqs {
             _ => Some(admin.ensure_destination_topic(&arn).await?),
         };
         // Refuse a topic without a subscriber, because SNS would confirm its messages and drop
-        // them. Under `Create`, that is likely: the host may just have created the topic and not
-        // yet subscribed its own queues, or it has created a topic with a misspelt name.
+        // them. With `Create`, that is likely to happen: the host may just have created the topic
+        // and not yet subscribed its own queues. Or the name is misspelt, and the host has created
+        // a topic that nobody knows.
         if provision == Provision::Create
             && let Some(Warning::Setting(problem)) = admin.check_subscribers(&arn).await?
         {
@@ -194,8 +196,8 @@ fn to_info(source: &SourceConfig, spec: &SourceSpec, queue: CheckedQueue) -> Sou
     let configured = spec.native.as_ref().map(|native| &native.dead_letter);
     let native_queue = properties.native_dead_letter.as_ref().or(configured);
     let description = if is_fifo(&spec.queue) { "FIFO queue" } else { "standard queue" };
-    // Report the visibility timeout only if somebody has chosen it. Under `Create`, the default
-    // value probably means that the host has created the queue.
+    // Report the visibility timeout only if somebody has chosen it. With `Create`, SQS's default
+    // value probably means that the host has created the queue, and nobody chose a timeout.
     let is_chosen = |timeout: &Duration| {
         source.endpoint.provision != Provision::Create || *timeout != DEFAULT_VISIBILITY_TIMEOUT
     };

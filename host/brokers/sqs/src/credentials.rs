@@ -70,8 +70,8 @@ impl RotatingCredentials {
         };
         let chain = chain.ok_or_else(CredentialsError::not_loaded_no_source)?;
 
-        // Keep the chain only if it succeeds. After its first error, a chain's later errors
-        // wouldn't say what is wrong.
+        // Keep the chain only if it succeeds. A chain explains what is wrong only in its first
+        // error, so each attempt after a failure needs a new chain.
         let credentials = chain.provide_credentials().await?;
         state.chain = Some(chain);
         trim(&credentials)

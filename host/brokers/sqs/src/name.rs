@@ -26,8 +26,8 @@ pub(crate) fn is_fifo(queue_or_topic: &str) -> bool {
     short_name(queue_or_topic).ends_with(".fifo")
 }
 
-/// The ARN of a topic. A name gets the queue's partition, region and account, if the queue's ARN
-/// is known.
+/// The ARN of a topic. If `topic` is only a name, it gets the queue's partition, region and
+/// account. It stays a name if `queue_arn` is empty.
 pub(crate) fn topic_arn(queue_arn: &str, topic: &str) -> String {
     match (Arn::parse(queue_arn), Arn::parse(topic)) {
         (Some(Arn { partition, region, account }), None) => {

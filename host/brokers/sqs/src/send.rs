@@ -72,7 +72,7 @@ impl BatchSender for QueueSender {
     type Status = String;
 
     /// SQS allows 1 MiB in a batch, but some compatible servers still have its earlier limit of 256
-    /// KiB. `max_requests` bounds the connections, because each request needs one.
+    /// KiB. Each concurrent request needs an HTTP connection, so `max_requests` also limits those.
     const LIMITS: BatchLimits =
         BatchLimits { max_messages: MAX_BATCH, max_bytes: 256 << 10, max_requests: 64 };
 

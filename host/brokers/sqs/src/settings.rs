@@ -26,7 +26,8 @@ pub struct SqsSettings {
 /// The form of a queue's message bodies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Envelope {
-    /// The body is the message. A topic's subscription has raw delivery enabled.
+    /// The body is the message. If the queue is subscribed to a topic, that subscription must have
+    /// raw delivery enabled.
     #[default]
     Raw,
     /// The body is SNS's JSON envelope with the message inside. Any other body can't be decoded.
@@ -76,7 +77,7 @@ pub struct SinkSpec {
 }
 
 impl SinkSpec {
-    /// Specifies a queue. If the host creates it, it keeps messages for 14 days.
+    /// Specifies a queue. A queue that the host creates keeps messages for 14 days.
     #[must_use]
     pub fn new(queue: impl Into<String>, provision: Provision) -> Self {
         Self { queue: queue.into(), provision }

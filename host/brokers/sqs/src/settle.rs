@@ -22,7 +22,8 @@ pub(crate) const MAX_BATCH: usize = 10;
 /// The maximum lease. SQS also never hides a message for longer than this after its receive.
 pub(crate) const MAX_LEASE: Duration = Duration::from_secs(12 * 60 * 60);
 
-/// Allows for the time that a request takes to reach SQS, which checks [`MAX_LEASE`] on arrival.
+/// The time that a request may take to reach SQS. A delay must stay this far below [`MAX_LEASE`],
+/// because SQS checks that limit when the request arrives.
 const LATENCY_MARGIN: Duration = Duration::from_secs(1);
 
 /// Replaces a receipt handle in errors.
@@ -110,8 +111,8 @@ fn to_error(settlement: Settlement, failure: SettleFailure, text: String) -> Set
     SettleError { settlement, failure, text }
 }
 
-/// The delay in whole seconds, rounded up, but no more than remains of the 12 hours after the
-/// receive.
+/// The delay in whole seconds, rounded up. It is shortened if it would end more than 12 hours after
+/// the receive.
 fn visibility_timeout(delay: Duration, received: Mono, now: Mono) -> u64 {
     let elapsed = now.since(received).saturating_add(LATENCY_MARGIN);
     let remaining = MAX_LEASE.as_secs().saturating_sub(ceil_seconds(elapsed));

@@ -104,8 +104,9 @@ impl Sink for SqsSink {
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
         Box::pin(async {
             self.read_depth().await.map_err(|error| match error.kind {
-                // Report a missing permission as a refusal, so that the host warns about it. It
-                // would ignore an outage.
+                // Report a missing permission as a refusal, so that the host warns about it.
+                // `into_publish_error` would report an outage, which the host ignores when it reads
+                // a depth.
                 ErrorKind::Denied => PublishError::Refused(self.name().to_owned(), error.text),
                 _ => error.into_publish_error(self.name(), false),
             })

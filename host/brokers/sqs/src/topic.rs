@@ -102,8 +102,8 @@ impl BatchSender for TopicSender {
     type Message = WireMessage;
     type Status = String;
 
-    /// A topic's limit on size also applies to a whole batch, so a batch stays within the default limit.
-    /// A larger message is sent alone.
+    /// SNS applies a topic's size limit to a whole batch too. So `max_bytes` is the default limit
+    /// of a topic, 256 KiB. A larger message is sent alone.
     const LIMITS: BatchLimits =
         BatchLimits { max_messages: 10, max_bytes: 256 << 10, max_requests: 64 };
 

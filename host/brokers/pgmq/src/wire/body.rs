@@ -41,8 +41,9 @@ pub(super) fn decode(json: &str, encoding: Option<&str>) -> Result<Vec<u8>, Text
     }
 }
 
-/// Whether the text is JSON that `jsonb` accepts, and prints at about the same size. `jsonb` prints
-/// numbers without exponents, so a handler could fill the server's memory with `[1e99999, …]`.
+/// Whether the text is JSON that `jsonb` accepts, and that stays about the same size when the
+/// server converts it back to text. The server writes out numbers without exponents, so a handler
+/// could fill the server's memory with `[1e99999, …]`.
 pub(super) fn is_safe_json(text: &str) -> bool {
     if serde_json::from_str::<&RawValue>(text).is_err() {
         return false;

@@ -23,17 +23,17 @@ const GROUP: &str = "x-pgmq-group";
 /// so that it isn't mistaken for that field. Only the SQL statements write and read
 /// `pumphouse-body`.
 const OWN_NAMES: [&str; 4] = [GROUP, ENCODING, PACKED, "pumphouse-body"];
-/// A header that the host adds to a received message. A field such as `["x", true]` reaches the
-/// handler as text, and this header lists the names of such fields, as a JSON array. A dead letter
-/// can then store them as JSON again. A row doesn't have this header, and a handler can't publish
-/// it (P-6).
+/// A header that the host adds to a received message. If a field's value is JSON such as
+/// `["x", true]`, the handler gets it as text. This header lists the names of such fields, as a
+/// JSON array, so that a dead letter can store them as JSON again. The header itself is never
+/// stored in a row, and a handler can't publish it (P-6).
 const JSON_FIELDS: &str = "pumphouse-json-headers";
 
 const MAX_METADATA_BYTES: usize = 64 << 10;
 const MAX_NUMBER_LEN: usize = 100;
 
-/// Returns the JSON object for the column `headers`. It has the same spacing that `jsonb` prints,
-/// so the caller can check the size that a source will read.
+/// Returns the JSON object for the column `headers`. It has the same spaces as the text that the
+/// server later returns, so the caller can check the size that a source will read.
 pub(super) fn encode(message: &Outgoing, encoding: Option<&str>) -> String {
     let mut fields = BTreeMap::new();
     let mut packed = Packed::default();
@@ -83,7 +83,8 @@ pub(super) fn encode(message: &Outgoing, encoding: Option<&str>) -> String {
 /// Returns a message without a body, and the encoding of the body. Headers are sorted by name, and
 /// packed ones follow them.
 pub(super) fn decode(json: &str) -> (Message, Option<String>) {
-    // Raw values, because a parser would round numbers and refuse deep nesting.
+    // Keep the values as raw JSON, because parsing them would round numbers and fail on deep
+    // nesting.
     let mut fields: BTreeMap<String, &RawValue> = serde_json::from_str(json).unwrap_or_default();
 
     let packed = fields.get(PACKED).and_then(|it| Packed::take(&to_text(it), &mut Bytes::new()));

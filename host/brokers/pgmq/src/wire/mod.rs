@@ -1,5 +1,5 @@
-//! Converts messages to the JSON of the columns `message` and `headers`, and back. Queues hold
-//! messages in this format, so it must not change.
+//! Converts messages to the JSON of the columns `message` and `headers`, and back. Messages in this
+//! format may already wait in queues, so it must not change.
 
 mod body;
 mod headers;

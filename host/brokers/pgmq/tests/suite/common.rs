@@ -1,4 +1,4 @@
-//! A database with the queue `orders` for each test.
+//! Helpers that give each test its own database, with the queue `orders`.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -18,8 +18,8 @@ use tokio_postgres::Client;
 pub(crate) const QUEUE: &str = "orders";
 pub(crate) const HOUR: Duration = Duration::from_hours(1);
 
-/// The server that all tests share, unless they need to freeze or crash theirs. The last test that
-/// drops it stops it, and removes its files.
+/// The server that all tests share, unless they need to freeze or crash theirs. When the last test
+/// drops its `Arc`, the server stops and its files are removed.
 pub(crate) async fn server() -> Arc<Postgres> {
     static SERVER: Mutex<Weak<Postgres>> = Mutex::const_new(Weak::new());
     let mut running = SERVER.lock().await;

@@ -1,4 +1,5 @@
-//! Each fault gives a clear error, loses nothing, and ends without a restart of the host.
+//! Tests failures of the database and the network. Each must give a clear error and lose no
+//! message, and the host must recover without a restart.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -151,6 +152,7 @@ async fn a_removal_whose_answer_is_lost_is_reported_as_unknown() {
     let delivery = receive(&*source).await.remove(0);
 
     proxy.lose_answers(b"DELETE", 1);
+    // The first removal takes effect, but its answer is lost. So the retry finds no row.
     for expected in [SettleFailure::Retry, SettleFailure::Gone] {
         let error = settle(&*source, &delivery, Action::Remove).await.unwrap_err();
         assert_eq!(error.failure, expected);

@@ -1,4 +1,6 @@
-//! Rows that are too large or too slow to read never stop their queue.
+//! Tests that a row which is too large or too slow to read never stops its queue. The host copies
+//! such a row to the queue's archive table, and delivers it with an empty body, as undecodable. To
+//! *print* a row is to convert its `jsonb` to text.
 
 use std::time::Duration;
 
@@ -69,6 +71,8 @@ async fn rows_that_are_small_only_on_the_disk_arrive_in_small_batches_and_uncoun
     let fixture = Fixture::new(Order::Unordered).await;
     fixture.insert(5, "now(), to_jsonb(repeat('x', 3 << 20)), NULL").await;
 
+    // The rows compress well, so the first receive leases all five. It reads only three, and puts
+    // the others back without raising their delivery counts.
     for messages in [3, 2] {
         let batch = fixture.receive().await;
         assert_eq!(Vec::from_iter(batch.iter().map(|it| count(it).0)), vec![0; messages]);
@@ -81,6 +85,7 @@ async fn large_rows_arrive_in_small_batches() {
     fixture.execute("ALTER TABLE pgmq.q_orders ALTER message SET STORAGE EXTERNAL").await;
     fixture.insert(3, "now(), to_jsonb(repeat('x', 600000)), NULL").await;
 
+    // These rows aren't compressed, and a receive stops leasing after 1 MiB on the disk.
     for sizes in [&[600_002, 600_002][..], &[600_002]] {
         let batch = fixture.receive().await;
         assert_eq!(Vec::from_iter(batch.iter().map(|it| it.message.body.len())), sizes);
@@ -88,8 +93,8 @@ async fn large_rows_arrive_in_small_batches() {
     }
 }
 
-/// To find a row's key, the server must read all its headers. So a receive stops after 4 MiB of
-/// headers if it has found a message by then.
+/// To find a row's key, the server must read all its headers. So a receive reads only the first 4
+/// MiB of headers, unless it finds no message to deliver among those rows.
 #[tokio::test]
 async fn an_ordered_receive_does_not_read_a_backlog_of_large_headers() {
     let fixture = Fixture::without_index().await;
@@ -119,6 +124,8 @@ async fn a_batch_that_fails_is_followed_by_smaller_ones() {
         )
         .await;
 
+    // The trigger fails every batch of more than two rows. After a failure, the source leases one
+    // row, and then doubles the number.
     fixture.source.receive(request(100, Duration::ZERO, HOUR)).await.unwrap_err();
     for size in [1, 2, 2] {
         assert_eq!(fixture.receive().await.len(), size);
@@ -154,9 +161,11 @@ async fn a_large_row_that_keeps_timing_out_is_archived() {
 #[tokio::test]
 async fn ordinary_rows_are_checked_for_huge_numbers_only_after_one_printed_too_long() {
     let fixture = Fixture::new(Order::Unordered).await;
-    // This setup shows which rows were checked. The check overestimates the numbers in `ordinary`,
-    // so a checked row counts as large, and is read by `read.sql`. The view hides all rows from
-    // that statement. So an `ordinary` row arrives only if it wasn't checked.
+    // A receive skips the slow check for huge numbers in small rows, until one row of its batch has
+    // printed too long. In this setup, an `ordinary` row arrives only if it wasn't checked. The
+    // check overestimates its numbers, so a checked row counts as large and needs the statement
+    // `read.sql`. The view hides all rows from that statement. So only the two `ordinary` rows
+    // before the hostile one must arrive.
     let ordinary = "now(), jsonb_build_array(n, repeat('x', 2000), 1e65536, 1e65536), NULL";
     let hostile = "('[' || repeat('1e131071,', 9) || '1]')::jsonb";
     fixture

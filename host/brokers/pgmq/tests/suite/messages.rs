@@ -1,4 +1,5 @@
-//! How messages look in the table, and what a sender or a handler can put into one.
+//! Tests how messages are stored in the table, and that unusual bodies, headers and rows do no
+//! harm. A *copy* is a dead letter.
 
 use std::time::Duration;
 

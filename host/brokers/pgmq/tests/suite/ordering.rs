@@ -32,6 +32,8 @@ async fn s_6_a_key_can_be_any_json() {
         for (index, key) in keys.iter().enumerate() {
             fixture.insert(1, &format!(r#"now(), '{index}', '{{"x-pgmq-group": {key}}}'"#)).await;
         }
+        // Message 1 waits, because 7 and "7" are the same key, and 3 waits behind 2. `null` and the
+        // empty string mean no key.
         assert_eq!(bodies(&fixture.receive().await), ["0", "2", "4", "5", "6", "7", "8"]);
     }
 }

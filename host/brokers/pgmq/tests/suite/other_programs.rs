@@ -112,7 +112,8 @@ async fn everything_works_through_pgbouncer_in_transaction_mode() {
     let url = server.create_database().await.unwrap().replace(&server.address(), &pooler.address());
     let fixture = Fixture::at(&url, Order::ByKey).await;
 
-    // The host has more connections than the pooler.
+    // Run eight of these concurrently, so that the host has more connections than the pooler has
+    // sessions.
     let round_trips = async |key: usize| {
         for _ in 0..5 {
             fixture.sink.publish(keyed("1", &key.to_string())).await.unwrap();

@@ -31,8 +31,8 @@ async fn hosts_that_start_together_create_the_schema_once_and_without_a_superuse
     let (admin, database) = (Postgres::connect(&admin_url).await.unwrap(), url.rsplit('/').next());
     let grant = format!("GRANT CREATE ON DATABASE \"{}\" TO {role}", database.unwrap());
     admin.batch_execute(&grant).await.unwrap();
-    // Hold the lock that pgmq's own installer waits for. Any role can take it, so the host must not
-    // depend on it.
+    // Take the advisory lock that pgmq's own installer waits for. Any role can take it and never
+    // give it back, so the host must not wait for it.
     admin.batch_execute("SELECT pg_advisory_lock(-9223372036854771659)").await.unwrap();
     let longest = "a.b-c_".repeat(7) + "12345";
     for result in join_all([QUEUE, QUEUE, QUEUE, &longest].map(create)).await {
@@ -78,6 +78,7 @@ async fn the_statements_in_the_errors_repair_the_queue() {
     let fixture = Fixture::new(Order::Unordered).await;
     fixture.execute("ALTER TABLE pgmq.q_orders SET UNLOGGED").await;
     let pgmq = connect(&new_role(&fixture.url).await.1);
+    // Runs the statements that an error quotes in backticks. `expected` is their number.
     let repair = async |error: Option<ProvisionError>, expected: usize| {
         let error = error.unwrap().to_string();
         let statements = Vec::from_iter(error.split('`').skip(1).step_by(2));
@@ -109,6 +110,8 @@ async fn the_statements_in_the_errors_repair_the_queue() {
 async fn the_functions_of_other_roles_never_run() {
     let server = server().await;
     let url = server.create_database().await.unwrap();
+    // This function matches a text array better than the built-in `unnest` does. The host's
+    // statements would call it if `public` were on their search path.
     let trap = "CREATE FUNCTION public.unnest(text[]) RETURNS SETOF text LANGUAGE plpgsql
                 AS $$ BEGIN RAISE 'the trap has run'; END $$";
     Postgres::connect(&url).await.unwrap().batch_execute(trap).await.unwrap();
@@ -139,7 +142,8 @@ async fn a_schema_that_another_role_has_prepared_needs_the_operators_trust() {
         connect(url).sink(queue, Provision::Create).await.map(drop).map_err(|it| it.to_string())
     };
 
-    // The host also refuses a queue that already exists, because its table could have a trigger.
+    // The host refuses to create a queue in the tenant's schema. It also refuses the existing queue
+    // `prepared`, because the tenant could have put a trigger on its table.
     for (url, queue) in [(&url, QUEUE), (&url, "prepared"), (&admin_url, QUEUE)] {
         let error = open(url, queue).await.unwrap_err();
         assert!(error.contains("could run code with the host's role"), "{error}");

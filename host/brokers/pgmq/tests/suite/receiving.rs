@@ -106,8 +106,8 @@ async fn a_pause_and_a_shutdown_end_the_wait() {
 
     for stop in stops {
         source.set_paused(false);
-        // A receive ends by itself after 20 seconds. This timeout is shorter, so only `stop` can
-        // end the receive in time.
+        // A receive waits for at most 20 seconds. This timeout is shorter, so only `stop` can end
+        // the receive in time.
         let waiting = timeout(Duration::from_secs(15), source.receive(request(1, HOUR, HOUR)));
         let (received, ()) = tokio::join!(waiting, async {
             sleep(Duration::from_millis(100)).await;
@@ -130,7 +130,7 @@ async fn a_due_message_is_found_without_reading_100_000_delayed_ones() {
     assert_eq!(bodies(&received), ["1"]);
     ack(&*source, &received[0]).await;
 
-    // A session reports its statistics when it ends.
+    // Close the source's connection, because the server updates its statistics when a session ends.
     drop(source);
     let rows_read = fixture.rows_read_when("n_tup_del = 1").await;
     assert!(rows_read < 10, "{rows_read}");
@@ -142,7 +142,8 @@ async fn receiving_works_after_100_000_messages_during_an_old_transaction() {
     let old = Postgres::connect(&fixture.url).await.unwrap();
     old.batch_execute("BEGIN; SELECT pg_current_xact_id()").await.unwrap();
 
-    // Leaves the dead rows of a receive and an acknowledgement for each message.
+    // Simulate receiving and acknowledging each message. That leaves dead rows, which the open
+    // transaction keeps from being vacuumed.
     fixture.insert(100_000, "now(), '0', NULL").await;
     fixture.execute("UPDATE pgmq.q_orders SET vt = now(), read_ct = 1").await;
     fixture.execute("DELETE FROM pgmq.q_orders").await;
@@ -201,6 +202,7 @@ async fn the_statements_of_a_busy_queue_reuse_their_plans() {
         let source = pgmq.source(QUEUE, order, Provision::Assume).await.unwrap();
         let sink = pgmq.sink(QUEUE, Provision::Assume).await.unwrap();
 
+        // The four statements publish, receive, extend and acknowledge.
         eventually_some("four reused plans", async || {
             for _ in 0..3 {
                 sink.publish(outgoing("1")).await.unwrap();
@@ -227,7 +229,7 @@ async fn the_plan_for_an_empty_table_is_not_kept_for_a_backlog() {
     }
 
     fixture.insert(20_000, "now(), '0', NULL").await;
-    // Plans expire after a second.
+    // The host prepares its statements again after a second, which gives them new plans.
     sleep(Duration::from_millis(1_100)).await;
     assert_eq!(receive(&*source).await.len(), 100);
     drop(source);

@@ -24,7 +24,9 @@ enum Decision {
 }
 
 /// Each row has the statements that the owner runs, the expected decision for an ordered source,
-/// and that for a destination. `Owner::execute` expands `@q`, `@role`, `@secure` and `@skip`.
+/// and that for a destination. In the statements, `@q` is the queue's table and `@role` the host's
+/// role. `@secure` enables row-level security, and `@skip` completes a trigger whose function
+/// returns NULL.
 const SETTINGS: &[(&str, Decision, Decision)] = &[
     // The queue as the host creates it.
     ("", Works, Works),

@@ -61,8 +61,8 @@ async fn ensure_reader(
         let retention = google_cloud_wkt::Duration::clamp(MAX_RETENTION_SECONDS, 0);
         let subscription = never_expiring(name, topic).set_message_retention_duration(retention);
         actual = match admin.create_subscription(subscription).await {
-            // The emulator refuses a retention above the default of 7 days, so try again with the
-            // default.
+            // Google's emulator refuses a retention above the default of 7 days, so try again with
+            // the default.
             Err(ProvisionError::Refused { .. }) => {
                 admin.create_subscription(never_expiring(name, topic)).await?
             }
@@ -89,7 +89,8 @@ pub(super) fn has_retention(topic: &Topic) -> bool {
     to_duration(topic.message_retention_duration).is_some_and(|it| !it.is_zero())
 }
 
-/// The subscription from which a topic's dead letters are read, or else its first one.
+/// The subscription from which a topic's dead letters are read. If that is missing, the topic's
+/// first subscription.
 pub(super) async fn find_reader(
     pubsub: &Pubsub,
     topic: &str,

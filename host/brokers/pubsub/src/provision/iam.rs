@@ -75,11 +75,11 @@ pub(super) async fn grant_roles(
     Ok(())
 }
 
-/// Returns the status to log if this error lets the host start without the role. `None` if the
-/// error must stop the start.
+/// Decides whether the host may start despite this error, without the role. If so, returns the
+/// status for the warning. `None` if the error must stop the start.
 fn tolerated_status(call: &str, error: &CallError) -> Option<String> {
-    // tonic reports a failed connection as a status too. Unlike a server's status, it has a source
-    // error.
+    // tonic reports a failed connection as a status too. We recognize that case by its `source()`,
+    // which a status from a server lacks.
     let has_no_answer = error.status.as_ref().is_none_or(|status| status.source().is_some());
     match status_code(error) {
         Some(code @ (Code::Unimplemented | Code::PermissionDenied | Code::Unauthenticated)) => {

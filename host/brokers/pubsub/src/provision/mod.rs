@@ -42,10 +42,11 @@ pub(crate) async fn source(
     let mut actual = admin.find_subscription(name).await?;
     let mut differences: Vec<_> =
         actual.iter().flat_map(|actual| compare(actual, &spec)).map(Difference::Other).collect();
-    // Create nothing for a subscription that has to be fixed first.
+    // If the subscription exists but differs from the configuration, create nothing until somebody
+    // has fixed that.
     let may_create = spec.provision == Provision::Create && differences.is_empty();
-    // Look the topic up only if the subscription doesn't report it, which would prove that it
-    // exists.
+    // If the subscription reports the configured topic as its own, that topic exists. Look it up
+    // only otherwise.
     if let Some(topic) = &spec.topic
         && actual.as_ref().is_none_or(|actual| actual.topic != *topic)
         && admin.find_topic(topic).await?.is_none()
@@ -87,6 +88,8 @@ pub(crate) async fn sink(pubsub: &Pubsub, spec: &SinkSpec) -> Result<(), Provisi
     let topic = pubsub.topic_name(&spec.topic);
     let admin = Admin::new(pubsub, &topic);
     let is_create = spec.provision == Provision::Create;
+    // For a topic that handlers publish to, create only the topic. A subscription that the host
+    // created there would have no reader.
     if is_create && spec.is_for_handlers && admin.find_topic(&topic).await?.is_none() {
         admin.create_topic(&topic).await?;
     }

@@ -144,7 +144,7 @@ pub(crate) fn properties(actual: &Subscription) -> SubscriptionProperties {
 }
 
 /// The time without a reader after which Pub/Sub deletes the subscription. `None` for never.
-/// Pub/Sub reports the time even if it is the default.
+/// Pub/Sub reports even its default time, so a missing one means never.
 pub(crate) fn expires_after(actual: &Subscription) -> Option<Duration> {
     to_duration(actual.expiration_policy.as_ref()?.ttl).filter(|ttl| !ttl.is_zero())
 }

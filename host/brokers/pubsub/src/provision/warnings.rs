@@ -16,8 +16,9 @@ const MIN_RETENTION: Duration = Duration::from_hours(24);
 const DEFAULT_EXPIRATION: Duration = Duration::from_hours(31 * 24);
 const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
 
-/// The warnings about a source's subscription, and about the topic of its dead-letter policy. Uses
-/// the policy that Pub/Sub reports, whether or not the configuration describes one.
+/// The warnings about a source's subscription, and about the topic of its dead-letter policy.
+/// Checks the dead-letter policy that the subscription really has, whether or not the configuration
+/// describes one.
 pub(super) async fn of_source(
     pubsub: &Pubsub,
     actual: &Subscription,

@@ -1,6 +1,7 @@
-//! The buffer of a stream: the messages that were pushed, and aren't acknowledged or released yet.
-//! It decides which can be delivered, which must be released together, and which leases must be
-//! extended. The messages of each ordering key form a *lane* (see `lane.rs`).
+//! The buffer of a stream: the messages that Pub/Sub has pushed, and that the host hasn't yet
+//! acknowledged or *released* (given back for a later delivery). It decides which can be delivered
+//! to a handler, which must be released together, and which leases must be extended. The messages
+//! of each ordering key form a *lane* (see `lane.rs`).
 //!
 //! This module makes no calls. It returns the messages that must be released, and callers release
 //! them in that order.
@@ -58,8 +59,8 @@ pub(crate) struct PushResult {
 pub(crate) struct LeaseCheck {
     /// Buffered messages whose leases end soon.
     pub(crate) extend: Vec<String>,
-    /// Buffered messages that waited for too long, or that follow a message of their key whose
-    /// lease has ended.
+    /// Buffered messages to release. Either they have waited for too long, or an earlier message of
+    /// their key has waited for too long or lost its lease.
     pub(crate) releases: Releases,
     /// How many leases ended, of buffered and of delivered messages.
     pub(crate) expired: usize,
@@ -78,13 +79,14 @@ enum LaneId {
 /// The result of releasing a message and the buffered ones of its key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ReleaseOutcome {
-    /// The message was released, or can't be settled any more.
+    /// The message was released, or the release has failed permanently.
     Done,
     /// The release can be retried.
     Retry,
 }
 
-/// The state of the lease of a delivered message that won't be acknowledged or released.
+/// The state of a delivered message's lease, at the time when the host gives up on acknowledging or
+/// releasing that message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LeaseState {
     /// Its lease has ended, so the service may deliver it again.
@@ -131,16 +133,18 @@ impl Backlog {
     }
 
     /// Chooses and returns the limit in bytes for a new stream. The limit can't change while the
-    /// stream is open, so it can't follow the free memory. It is an equal share of the memory for
-    /// messages, with a cap that leaves room for streams that open later.
+    /// stream is open, so it can't follow the free memory. Instead, the host's memory for messages
+    /// is divided equally among its current users. A stream gets at most an eighth, which leaves
+    /// room for streams that open later.
     pub(crate) fn choose_stream_limit(&mut self) -> usize {
         let memory = self.memory.memory();
         self.stream_limit = memory.equal_part().min(memory.capacity() / STREAM_MEMORY_DIVISOR);
         self.stream_limit
     }
 
-    /// Whether a new message doesn't fit into the buffer. `memory` must already include its size.
-    /// Only a server that ignores the stream's limits causes an overflow, as the emulator does.
+    /// Whether a new message doesn't fit into the buffer. The caller must already have added the
+    /// message's size to `self.memory`. Only a server that ignores the stream's limits causes an
+    /// overflow, as Google's emulator does.
     fn overflows(&self, pushed: &PushedMessage) -> bool {
         let others = self.memory.held().saturating_sub(pushed.received.encoded_len());
         let max_bytes = self.memory.limit().max(self.stream_limit);
@@ -180,9 +184,10 @@ impl Backlog {
         let Some(pending) = &mut lane.pending_release else {
             return self.insert(lane, pushed, now, result);
         };
-        // A release of this key is in progress, and the message's position depends on its result,
-        // so the message waits. But once one message has overflowed, all later ones must be
-        // released too, or they would overtake it.
+        // Earlier messages of this key are being released. Whether the new message can stay depends
+        // on whether that succeeds, so it waits for the result. But if one new message was released
+        // because the buffer was full, all later ones must be released too, or they would overtake
+        // it.
         if self.overflows(&pushed) || !pending.overflowed.is_empty() {
             pending.overflowed.push(pushed.id().to_owned());
             result.overflow += 1;
@@ -229,8 +234,8 @@ impl Backlog {
         }
     }
 
-    /// Puts a lane back, and queues it if it has a message to deliver. Drops the lane if it is no
-    /// longer needed.
+    /// Puts a lane back into `lanes`, and adds it to `ready` if it has a message to deliver. Drops
+    /// the lane if it is no longer needed.
     fn store_lane(&mut self, lane_id: LaneId, mut lane: Lane, now: Mono) {
         // Forgetting an idle lane is safe enough, because the service keeps the key's order too.
         let has_too_many_lanes = self.lanes.len() >= self.capacity.saturating_add(MAX_IDLE_LANES);
@@ -274,7 +279,8 @@ impl Backlog {
         taken
     }
 
-    /// Records the results of extensions. Failed ones aren't retried immediately.
+    /// Records which leases were extended. A failed extension only resets `lease_start`, which
+    /// keeps `check_leases` from retrying it immediately.
     pub(crate) fn record_extensions(
         &mut self,
         extensions: &Extensions,
@@ -306,8 +312,9 @@ impl Backlog {
         self.store_lane(lane_id, lane, now);
     }
 
-    /// Gives up a delivered message that won't be settled. Returns the buffered messages of its
-    /// key, to be released with a delay that keeps them from returning before that message.
+    /// Gives up a delivered message that won't be acknowledged or released. Returns the buffered
+    /// messages of its key, to be released with a delay that keeps them from returning before that
+    /// message.
     pub(crate) fn abandon(&mut self, ack_id: &str, lease: LeaseState, now: Mono) -> Releases {
         let mut releases = Releases::default();
         let Some((lane_id, mut lane)) = self.remove_in_flight(ack_id) else { return releases };
@@ -411,8 +418,8 @@ impl Backlog {
         }
     }
 
-    /// Gives up the messages whose leases have ended, and finds the buffered messages with less
-    /// than `min_remaining` of their lease.
+    /// Gives up the messages whose leases have ended, and finds the buffered messages whose leases
+    /// end in less than `min_remaining`.
     pub(crate) fn check_leases(&mut self, now: Mono, min_remaining: Duration) -> LeaseCheck {
         let mut check = LeaseCheck::default();
         for (lane_id, mut lane) in std::mem::take(&mut self.lanes) {

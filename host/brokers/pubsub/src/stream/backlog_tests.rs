@@ -1,3 +1,8 @@
+//! Tests the buffer of a stream. `push` adds messages as Pub/Sub sends them, and `take` hands them
+//! to the host. To *release* a message is to give it back to Pub/Sub, for a later delivery.
+//! Messages are named by their ack ids: `a1` is the first delivery of message `a`, and `a2` the
+//! second. Times are in seconds.
+
 use std::time::Duration;
 
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PubsubMessage, ReceivedMessage};
@@ -16,8 +21,7 @@ fn at(seconds: u64) -> Mono {
     Mono(S(seconds))
 }
 
-/// A pushed message. The ack id `a1` stands for the first delivery of the message `a`. An empty key
-/// means no order.
+/// A pushed message. An empty key means no order.
 fn message(key: &str, ack_id: &str, now: u64) -> PushedMessage {
     let message = PubsubMessage {
         message_id: ack_id.split_at(1).0.to_owned(),
@@ -38,6 +42,8 @@ fn message(key: &str, ack_id: &str, now: u64) -> PushedMessage {
 #[test]
 fn large_messages_overflow_at_the_limit_of_the_memory() {
     let memory = MessageMemory::with_capacity(5_000);
+    // The buffer may use half of the 5,000 bytes. It accepts messages until it is above that limit,
+    // so three of the five fit.
     let mut backlog = Backlog::new(10, false, memory.add_holder());
     let mut messages = Vec::from(["a1", "b1", "c1", "d1", "e1"].map(|id| message("", id, 0)));
     for pushed in &mut messages {
@@ -102,6 +108,8 @@ fn a_redelivery_replaces_the_buffered_message() {
 
 #[test]
 fn messages_that_arrive_during_a_release_wait_for_its_result() {
+    // Each case has the release's result, the messages that arrive before that result, the ones
+    // that must then be released too, and the one that is delivered next.
     let cases: [(ReleaseOutcome, &[&str], Releases, &[&str]); 4] = [
         // The released message returns before the release is confirmed.
         (ReleaseOutcome::Done, &["a2", "b2"], Releases::default(), &["a2"]),
@@ -180,7 +188,8 @@ fn an_expired_lease_releases_the_rest_of_its_key() {
     assert_eq!(take(&mut backlog, 2), ["a2"]);
 }
 
-/// The message could not be settled, so the service keeps it until its lease ends.
+/// The host could neither acknowledge nor release `a`, so the service delivers it again only when
+/// its lease ends, after 40 s.
 #[test]
 fn an_unsettled_message_blocks_its_key_until_its_lease_ends() {
     let mut backlog = ordered();
@@ -232,6 +241,8 @@ fn nothing_is_buffered_for_more_than_an_hour() {
 fn a_short_lease_is_not_extended_constantly() {
     let mut backlog = ordered();
     push(&mut backlog, "k", &["a1"], 0);
+    // The lease of 40 s never has the 99 s left that the check asks for. It is still extended only
+    // after a quarter of it has passed.
     assert_eq!(backlog.check_leases(at(9), S(99)).extend, Vec::<String>::new());
     assert_eq!(backlog.check_leases(at(10), S(99)).extend, ["a1"]);
     // A failed extension isn't retried immediately.
@@ -365,7 +376,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     proptest::collection::vec(step, 0..60)
 }
 
-/// Connects the buffer with the model of the service, and acts as a pump that handles one message
+/// Connects the buffer with the model of the service, and acts as a host that handles one message
 /// at a time.
 struct Simulation {
     backlog: Backlog,

@@ -1,8 +1,9 @@
 //! A *lane* has the buffered messages of one ordering key, or a single message that has no order.
 //! It delivers one message at a time.
 //!
-//! If messages of a key are released, the lane remembers them as a *gap*, so that later messages
-//! can't overtake them.
+//! The host sometimes *releases* messages: it gives them back to Pub/Sub, which pushes them again
+//! after a delay. The lane remembers them as a *gap* until they return, so that later messages of
+//! the key can't overtake them.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -17,7 +18,7 @@ const GAP_TIMEOUT: Duration = Duration::from_secs(60);
 /// The maximum number of released messages per key to wait for.
 const MAX_GAP_MESSAGES: usize = 10_000;
 
-/// The minimum delay with which a message is released if it arrives before earlier ones of its key.
+/// A message that arrives before earlier ones of its key is released, with at least this delay.
 const MIN_REORDER_DELAY: Duration = Duration::from_secs(1);
 
 /// A message that the service has pushed.
@@ -54,7 +55,7 @@ impl PushedMessage {
     }
 }
 
-/// The message that the pump is handling.
+/// The message that the host is handling.
 #[derive(Debug)]
 pub(crate) struct InFlight {
     pub(crate) id: String,
@@ -82,10 +83,10 @@ impl Gap {
         gap
     }
 
-    /// Returns whether an arriving message may be buffered, and shrinks the gap if so. The first
-    /// missing message always may. A later missing message may once the first is overdue: the
-    /// service keeps the order, so the earlier ones must have been dead-lettered, or gone to
-    /// another host.
+    /// Returns whether an arriving message may be buffered, and shrinks the gap if so. The gap's
+    /// first message is always accepted. Its other messages are accepted only from `expected_at`
+    /// on. The service keeps the order, so if it skips messages that are due, they must have been
+    /// dead-lettered, or gone to another host.
     fn accept(&mut self, id: &str, now: Mono) -> bool {
         if self.is_expired(now) {
             self.missing.clear();
@@ -121,7 +122,7 @@ impl Gap {
 pub(crate) enum Position {
     /// It replaces the older delivery at this index.
     Replace(usize),
-    /// First, because it is a new delivery of the message that the pump is handling.
+    /// First, because it is a new delivery of the message that the host is handling.
     Front,
     /// Last.
     Back,

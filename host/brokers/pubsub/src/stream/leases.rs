@@ -1,4 +1,5 @@
-//! Extends the leases of buffered messages, and releases messages that can't stay in the buffer.
+//! Extends the leases of buffered messages, and *releases* messages that can't stay in the buffer:
+//! gives them back to Pub/Sub for a later delivery.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -88,7 +89,8 @@ impl Stream {
         }
     }
 
-    /// Releases the buffered messages of keys whose current message won't be settled.
+    /// Gives up delivered messages that won't be acknowledged or released, and releases the
+    /// buffered messages that have the same ordering keys.
     pub(super) async fn abandon(&self, ack_ids: &[String], lease: LeaseState) {
         let _guard = self.release_lock.lock().await;
         for id in ack_ids {

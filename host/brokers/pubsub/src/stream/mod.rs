@@ -1,5 +1,6 @@
 //! Receives messages with `StreamingPull`. The service pushes them, and a buffer keeps them until
-//! the pump asks for them.
+//! the host asks for them. To *release* a message is to give it back to the service, for a later
+//! delivery.
 //!
 //! - [`lane`] and [`backlog`] are the buffer. They decide which message is next, and which must be
 //!   released together. They make no calls.
@@ -34,12 +35,14 @@ use crate::SourceSpec;
 use crate::incoming::to_delivery;
 use crate::settle::{MAX_BATCH, MAX_DELAY, Settler, ack_id, with_min_delay};
 
-/// The minimum by which a stream's lease exceeds what handlers need. Messages can stay in the
-/// buffer for that long without an extension.
+/// A stream asks for a longer lease than handlers need, so that messages can wait in the buffer
+/// without an extension. It doubles the lease, but adds at least this much: 10 s becomes 40 s, and
+/// 60 s becomes 120 s. The result is capped at Pub/Sub's maximum.
 const MIN_LEASE_SLACK: Duration = Duration::from_secs(30);
 
-/// How much shorter than the stream's full lease a message's lease may be at delivery. Without
-/// this, a handler that needs Pub/Sub's longest lease would cause an extension for every message.
+/// A lease that began at most this long ago is never extended before delivery. That matters if a
+/// handler needs Pub/Sub's longest lease, 600 s. A pushed message always has slightly less left, so
+/// every message would otherwise need an extension.
 const LEASE_TOLERANCE: Duration = Duration::from_secs(2);
 
 pub(crate) struct StreamSource {
@@ -53,7 +56,8 @@ pub(crate) struct StreamSource {
 /// The state of the stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum StreamStatus {
-    /// The stream is being opened for the first time, or after the service's regular disconnect.
+    /// The stream is being opened for the first time, or again after the service has ended it, as
+    /// it regularly does.
     Opening,
     /// The service is available.
     Connected,
@@ -109,8 +113,8 @@ impl StreamSource {
         }
     }
 
-    /// Opens the stream at the first receive. A source that was created but never asked must not
-    /// take messages from the subscription.
+    /// Opens the stream at the first receive. The service pushes messages as soon as the stream is
+    /// open, and a source that nobody reads must not take any from the subscription.
     fn start(&self) {
         if !self.started.swap(true, Ordering::Relaxed) {
             tokio::spawn(self.stream.clone().run());
@@ -204,7 +208,8 @@ impl Stream {
 
     /// Returns buffered messages, or waits for some. Until the service has answered, an empty
     /// buffer may mean that the service is unavailable. So in that state, this waits for at least
-    /// `poll_margin`, and then fails instead of returning nothing.
+    /// the timeout `poll_margin`. If there is still no answer, it fails instead of returning
+    /// nothing.
     async fn receive(
         &self,
         request: ReceiveRequest,
@@ -357,8 +362,8 @@ impl Source for StreamSource {
     }
 
     fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
-        // On an ordered subscription, each release gets a delay. Without one, the emulator would
-        // put the message behind all others of its key.
+        // On an ordered subscription, each release gets a delay. Without one, Google's emulator
+        // would put the message behind all others of its key.
         let ordered = self.capabilities.ordering == pumphouse_contract::ports::Ordering::Key;
         let batch: Vec<_> =
             if ordered { batch.into_iter().map(with_min_delay).collect() } else { batch };

@@ -25,8 +25,8 @@ const PROBE_DELAY: Duration = Duration::from_millis(200);
 /// A stream that lasted this long resets the backoff.
 const STABLE_AFTER: Duration = Duration::from_secs(10);
 
-/// How long a stopped stream may take to end. Messages that arrive in that time are released. If we
-/// dropped the stream immediately, they would stay leased.
+/// How long a stopped stream may take to end. Messages that arrive in that time are given back to
+/// the service. If we dropped the stream immediately, they would stay leased.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 const BACKOFF: Backoff = Backoff {
@@ -56,8 +56,8 @@ impl Stream {
     }
 
     /// Sends a request now and then while the connection is idle. A gRPC server closes a connection
-    /// that sends only pings. All streams of a connection share these probes, because Google limits
-    /// such requests.
+    /// on which the client sends only pings. Google limits the rate of these requests, so a stream
+    /// skips its request if another stream of the connection has just sent one.
     async fn probe_while_idle(&self) {
         let pubsub = &self.settler.pubsub;
         loop {
@@ -95,8 +95,9 @@ impl Stream {
     }
 
     /// Reopens the stream after every error, because someone may fix the cause. The service
-    /// regularly ends healthy streams. So the end of a stream is reported as an error only if the
-    /// next stream can't be opened, or ends soon too.
+    /// regularly ends healthy streams. So if a working stream ends with a temporary error, that
+    /// isn't reported at first. It is reported if the next stream can't be opened, or ends soon
+    /// too.
     async fn reconnect_loop(&self, stop: &CancellationToken) {
         let mut failures = 0;
         loop {
@@ -154,8 +155,8 @@ impl Stream {
         };
         self.set_status(StreamStatus::Connected);
         loop {
-            // Dropping these futures is safe: the next call continues to read a message that was
-            // incomplete.
+            // `select!` may drop `stream.message()` in the middle of a response. That is safe,
+            // because the next call continues to read that response.
             tokio::select! {
                 biased;
                 () = stop.cancelled(), if sender.is_some() => sender = None,
@@ -174,7 +175,7 @@ impl Stream {
             subscription: self.name().to_owned(),
             stream_ack_deadline_seconds: saturating_i32(self.lease.as_secs()),
             client_id: self.client_id.clone(),
-            // The emulator ignores this limit, so the buffer has its own limit too.
+            // Google's emulator ignores this limit, so the buffer has its own limit too.
             max_outstanding_messages: i64::try_from(self.max_outstanding).unwrap_or(i64::MAX),
             max_outstanding_bytes: i64::try_from(max_bytes).unwrap_or(i64::MAX),
             ..StreamingPullRequest::default()

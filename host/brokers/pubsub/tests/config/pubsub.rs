@@ -51,6 +51,8 @@ fn every_key_of_the_section_is_read() {
 
 #[test]
 fn a_source_inherits_from_its_section_subscription_and_handler() {
+    // `concurrency` belongs to the subscription, and `provision` to the section. The lease follows
+    // from the handler's default deadline.
     let rest = "concurrency = 3\n[pubsub]\nprovision = \"assume\"\n";
     let config = parse_valid(&(valid_source("") + rest));
     let spec = source(&config);
@@ -202,8 +204,9 @@ fn f_2_and_f_3_depend_on_the_dead_letter_policy() {
     assert_eq!((errors(&wrong).len(), warnings(&wrong)), (1, vec![]));
 }
 
-/// A subscription that reads dead letters gets the warning that `max_deliveries` has no effect
-/// (F-3), even if the file doesn't give its topic.
+/// The subscription `second` reads the dead letters of the first one. The host must notice that
+/// even if `second` names no topic. It then warns that `max_deliveries` has no effect, because a
+/// dead letter's count never grows (F-3).
 #[test]
 fn c_7_a_subscription_that_reads_dead_letters_is_detected() {
     for (dead, spec) in [
@@ -277,6 +280,7 @@ fn another_project_is_another_topic() {
     assert_eq!(errors(&known), []);
     let unknown = with_handler(&elsewhere);
     assert_eq!(errors(&unknown).len(), 1, "it may be the same, as far as the file says");
+    // This is no loop: the subscription is named `dead`, but it reads the topic `orders`.
     let source = "{ subscription = \"dead\", topic = \"orders\" }";
     assert_eq!(errors(&with_handler(&with_dead_letter("a", source, "{ topic = \"dead\" }"))), []);
     let native = with_pubsub(

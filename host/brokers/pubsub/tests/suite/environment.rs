@@ -1,4 +1,4 @@
-//! Endpoint, project and credentials from the usual Google Cloud sources.
+//! Tests that the host finds its endpoint, project and credentials where Google's tools do.
 //!
 //! A process can't safely change its own environment, so each test runs itself again in a child
 //! process. Calls with credentials need TLS, and there is no test server with TLS. The tests
@@ -149,7 +149,8 @@ async fn provisioning_publishing_and_receiving_work_through_a_proxy() {
     assert!(RawAdmin::connect(&endpoint).await.has_topic(&name).await);
 }
 
-/// The configuration comes first, and then the variables in their order.
+/// A configured project wins over all variables. The values `first` to `fourth` show which variable
+/// wins over which.
 #[tokio::test]
 async fn a_project_is_configured_or_in_a_variable() {
     if let Some(expected) = expected() {

@@ -1,4 +1,4 @@
-//! Messages that handlers publish: checks and batches.
+//! Tests how the messages that handlers publish are checked, and sent in batches.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use pumphouse_test_support::from_handler;
 
 use crate::common::{RawClient, connect, emulator, sink, unique};
 
-/// The test has one thread, so all messages wait before the first batch is sent.
+/// The test has one thread, so all messages are queued before the first batch is sent.
 #[tokio::test]
 async fn concurrent_messages_share_a_request_for_each_key_and_arrive_in_their_natural_form() {
     let endpoint = emulator().await;

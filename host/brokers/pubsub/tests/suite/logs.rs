@@ -18,8 +18,8 @@ thread_local! {
     static SEEN: RefCell<Vec<Warning>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Installs one subscriber for all threads, because `tracing` caches for the whole process which
-/// events are enabled.
+/// Installs one subscriber for all threads. One for each test would be unreliable, because
+/// `tracing` caches for the whole process which events are enabled.
 pub(crate) fn listen() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {

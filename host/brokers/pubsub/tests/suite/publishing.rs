@@ -1,3 +1,6 @@
+//! Tests publishing, against Google's emulator. A *copy* is the dead letter that the host writes
+//! for a rejected message, its *original*.
+
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,7 +19,8 @@ use crate::common::{
     sink, spec, topic, unique,
 };
 
-/// A copy is a dead letter. Its original has up to as many attributes as Pub/Sub allows (C-11).
+/// Pub/Sub allows 100 attributes, and the dead letter adds nine. So from 92 on, the original's
+/// attributes no longer fit as they are (C-11).
 #[tokio::test]
 async fn c_11_a_copy_keeps_all_hundred_attributes() {
     let endpoint = emulator().await;
@@ -50,8 +54,8 @@ async fn c_11_a_copy_keeps_all_hundred_attributes() {
     }
 }
 
-/// If its dead letter didn't fit, the handler would be called until Pub/Sub deletes the message
-/// (C-11).
+/// The host removes a message only after it has written the dead letter. If that didn't fit, the
+/// handler would be called again and again until Pub/Sub deletes the message (C-11).
 #[tokio::test]
 async fn c_11_the_largest_message_can_be_rejected() {
     let endpoint = emulator().await;

@@ -1,3 +1,5 @@
+//! Tests receiving with `Pull` requests, against Google's emulator.
+
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -43,7 +45,8 @@ async fn every_kind_of_header_and_body_comes_back() {
     assert!(is_empty(source.as_ref()).await);
 }
 
-/// The service waits. The source neither ends the wait early nor polls in a tight loop.
+/// The service holds an empty pull open. The source neither ends the wait early nor polls in a
+/// tight loop.
 #[tokio::test]
 async fn an_empty_pull_waits_for_the_requested_time() {
     let (pubsub, name) = (connect(&emulator().await).await, unique("empty"));
@@ -56,8 +59,8 @@ async fn an_empty_pull_waits_for_the_requested_time() {
     assert!(source.receive(request(1, wait)).await.expect("a wait").is_empty());
     let waited = start.elapsed();
     assert!(waited >= Duration::from_secs(2), "{waited:?}");
-    // A source that ignored the requested wait would use its maximum of 20 s. The emulator answers
-    // a second early, so the test's limit is below 19 s.
+    // A source that ignored the requested wait would use its maximum of 20 s. The emulator may
+    // answer a second early, so the limit must be below 19 s to detect that.
     assert!(without_wait.max(waited) < Duration::from_secs(18), "{without_wait:?} {waited:?}");
     let start = Instant::now();
     let publish = async {

@@ -1,9 +1,9 @@
 //! Whether the host accepts, warns about or refuses each field of a subscription or a topic. The
 //! emulator lacks many of the fields, so a proxy sets them in its answers.
 //!
-//! The source's topic isn't covered, because the host doesn't read it. That would need a permission
-//! on another team's resource. The topic's schema and transforms apply when a message is published,
-//! before the subscription has it.
+//! The source's topic isn't covered, because the host doesn't read it. Reading it would need a
+//! permission on a resource that may belong to another team. Its schema and transforms don't
+//! concern the host either, because they apply before a message reaches the subscription.
 
 use google_cloud_pubsub::model::{
     DeadLetterPolicy, ExpirationPolicy, MessageStoragePolicy, MessageTransform, PushConfig,
@@ -28,6 +28,7 @@ enum Change {
 
 const UNKNOWN_DEPTH: Decision = Unverified("their number is unknown");
 
+/// Each row has a change, and the warnings or errors that it must cause. `WORKS` means none.
 const TABLE: &[(Change, &[Decision])] = &[
     (Source(|it| it.topic = "_deleted-topic_".into()), &[Refuses("topic was deleted")]),
     (Source(|it| it.detached = true), &[Refuses("detached")]),
@@ -62,7 +63,8 @@ const TABLE: &[(Change, &[Decision])] = &[
     (DeadLetterTopic(|it| it.message_transforms = transforms(true)), &[Warns("transforms")]),
     (DeadLetterTopic(|it| it.message_retention_duration = hours(1)), WORKS),
     (DeadLetterTopic(|it| it.ingestion_data_source_settings = some()), WORKS),
-    // If one of these makes a publish fail, the destination is unavailable and the original stays.
+    // The next two need no warning. If one of them makes a publish fail, the host treats the topic
+    // as unavailable, and the rejected message stays in its subscription.
     (DeadLetterTopic(|it| it.kms_key_name = "key".into()), WORKS),
     (DeadLetterTopic(restrict_regions), WORKS),
 ];
@@ -158,7 +160,8 @@ async fn s_7_a_policy_is_followed_although_the_file_does_not_describe_it() {
     let described = subject(&endpoint, "validate", &name, &native).await;
     described.assert_decides("with `native`", &[Missing("would be lost")]).await;
 
-    // A subscription with any name keeps the dead letters.
+    // Any subscription of the topic keeps the dead letters, whatever its name. The warning about
+    // this one's short retention proves that the host has found it.
     let other = Subscription::new().set_topic(topic(&target));
     let other = other.set_message_retention_duration(google_cloud_wkt::Duration::clamp(600, 0));
     raw.create_subscription(other.set_name(subscription(&unique("other")))).await;

@@ -1,3 +1,6 @@
+//! Tests *settling* messages, against Google's emulator: acknowledging them, or releasing them for
+//! a later delivery.
+
 use std::sync::Arc;
 use std::time::Duration;
 

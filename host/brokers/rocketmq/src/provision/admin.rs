@@ -1,4 +1,6 @@
-//! Requests that read and create topics and groups.
+//! Requests that read and create topics and consumer groups. RocketMQ calls each server of a
+//! cluster a *broker*. A topic's *route*, which the name server provides, lists the brokers that
+//! have the topic.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -56,8 +58,9 @@ impl<'a> Admin<'a> {
     ) -> Result<Option<Vec<BrokerNode>>, ProvisionError> {
         let route = fetch_route(self.rocketmq, topic, self.timeout).await;
         let Some(route) = route.map_err(|error| self.error(GET_ROUTE, error))? else {
-            // A name server without brokers knows no topics, so a missing route proves nothing. In
-            // that case, `list_masters` fails with a retryable error.
+            // If no broker has registered with the name server, it has no route even for a topic
+            // that exists. So check for brokers first: `list_masters` fails with a retryable error
+            // if there are none.
             self.list_masters().await?;
             return Ok(None);
         };

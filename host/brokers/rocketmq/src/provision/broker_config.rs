@@ -1,4 +1,4 @@
-//! The settings of a broker, which apply to all its topics.
+//! Reads and checks the settings of a broker, which apply to all its topics.
 
 use std::str::FromStr;
 use std::time::Duration;
@@ -31,7 +31,8 @@ impl BrokerConfig {
         lines.find_map(|line| line.strip_prefix(name)?.strip_prefix('='))?.parse().ok()
     }
 
-    /// Whether asking for a missing group may create it.
+    /// Whether the broker may create a missing group when a client asks for that group's settings.
+    /// True if the setting is unknown.
     pub(super) fn may_create_groups(&self) -> bool {
         self.get("autoCreateSubscriptionGroup").unwrap_or(true)
     }

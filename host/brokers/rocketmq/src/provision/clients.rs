@@ -59,9 +59,10 @@ async fn compare_tags(
         return Ok(());
     }
 
-    // A client that uses POP, as hosts do, isn't listed as connected. But the broker remembers the
-    // tags of the group's last pop for ten minutes. Only warn about those, because that pop may
-    // have been this host's, before its tags changed.
+    // Hosts receive with RocketMQ's POP requests, and such a client isn't listed as connected. But
+    // the broker remembers the tags of the group's last POP request for ten minutes. If they
+    // differ, only warn: that request may have been this host's own, before its configuration
+    // changed.
     let fields = [("group", group), ("topic", topic)];
     let recent = find_tags(admin, GET_RECENT, broker, &fields, "/subscriptionData").await?;
     if let Some(other_tags) = recent.filter(differ) {

@@ -14,8 +14,8 @@ use crate::{Kind, ProvisionError, SourceSpec};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Creator {
     Host,
-    /// The broker may. With `autoCreateSubscriptionGroup`, it creates each group that a client asks
-    /// for.
+    /// Only the broker. With `autoCreateSubscriptionGroup`, it creates a missing group as soon as a
+    /// client asks for that group's settings.
     Broker,
     /// For checks, which must change nothing.
     Nobody,
@@ -32,6 +32,8 @@ pub(super) async fn ensure(
 ) -> Result<(), ProvisionError> {
     let group = &spec.group;
     let is_listed = check_list(admin, broker, spec, creator, findings).await?;
+    // `find_group` can make the broker create a missing group, with default settings. So a mere
+    // check stops here if that could happen, and the host creates an unlisted group before it asks.
     match (creator, is_listed) {
         (Creator::Nobody, None | Some(false)) if config.may_create_groups() => return Ok(()),
         (Creator::Host, None) if admin.find_group(broker, group).await?.is_some() => {}
@@ -72,8 +74,9 @@ async fn check_list(
     }
 
     let Some(forbidden) = entry? else { return Ok(Some(false)) };
-    // The broker enforces `forbiddenTable` only for pulls, and not for our pops. So the host
-    // enforces it here.
+    // The broker's `forbiddenTable` lists the topics that a group may not read. The broker enforces
+    // it only for pull requests, and not for the POP requests with which the host receives. So the
+    // host enforces it here.
     if forbidden.get(topic).and_then(Value::as_u64).is_some_and(|bits| bits & READABLE != 0) {
         let text = format!(
             "forbiddenTable keeps group {group} from reading it: make it readable, or use another group"
@@ -106,7 +109,7 @@ fn check_settings(
 }
 
 /// The maximum number of deliveries for clients that apply the group's `retryMaxTimes`. The broker
-/// doesn't apply it to POP.
+/// doesn't apply it to POP requests, so it doesn't limit the host.
 fn retry_limit(group: &Value) -> Option<u32> {
     u32::try_from(group.get("retryMaxTimes")?.as_u64()?.checked_add(1)?).ok()
 }

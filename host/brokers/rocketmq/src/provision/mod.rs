@@ -58,7 +58,7 @@ async fn ensure_source(
     let topic_spec = SinkSpec { topic, kind, queues, provision };
     let (brokers, mut findings) = ensure_topic(admin, &topic_spec, Permission::Read).await?;
 
-    // Don't create groups for a topic that has to be fixed first.
+    // If the topic differs from the configuration, create no group until somebody has fixed that.
     if provision == Provision::Create && findings.differences.is_empty() {
         creator = Creator::Host;
     }
@@ -142,8 +142,9 @@ async fn ensure_topic(
                     findings.warn(&broker, &format!("topic {}: {text}", spec.topic));
                 }
             }
-            // The route lists this broker, but the broker lacks the topic. The host doesn't repair
-            // that, because it creates only topics that have no route.
+            // The name server lists this broker for the topic, but the broker lacks it. The host
+            // doesn't repair that, because it creates only topics that the name server doesn't know
+            // at all.
             None => {
                 findings.refuse(&broker, &format!("topic {} does not exist: create it", spec.topic))
             }

@@ -23,8 +23,8 @@ struct Queue<'a> {
     id: String,
 }
 
-/// Moves a group to the end of a topic, unless it already has a position in one of the queues. A
-/// queue that is added later therefore starts with its first message.
+/// Moves a group to the end of a topic, unless it already has a position in one of the queues. So
+/// if the topic later gets another queue, the group reads that queue from its first message.
 pub(super) async fn start_at_latest(
     admin: &Admin<'_>,
     topic: &str,
@@ -32,8 +32,9 @@ pub(super) async fn start_at_latest(
 ) -> Result<(), ProvisionError> {
     let queues = list_queues(admin, topic).await?;
 
-    // Read the ends before the positions. If another host starts with the same new group, our ends
-    // are then older than its start, so we can't skip messages that it expects to get.
+    // Read the queues' ends before the group's positions, because another host may be starting the
+    // same new group. If we then find no position, that host hadn't finished its start when we read
+    // the ends. So we can't skip a message that was sent after its start.
     let ends = try_join_all(queues.iter().map(|queue| queue.bound(GET_MAX))).await?;
     let positions = try_join_all(queues.iter().map(|queue| queue.position(group))).await?;
     if queues.is_empty() || positions.iter().any(Option::is_some) {

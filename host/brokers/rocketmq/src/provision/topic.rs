@@ -80,8 +80,8 @@ fn compare_type(settings: &Value, kind: Kind, permission: Permission) -> Option<
         _ => actual,
     };
     let advice = match used_as {
-        // Don't advise a change of `kind` here. A dead-letter topic gets its kind from its source,
-        // so the source would lose its order.
+        // Don't advise `kind = "normal"` here. A dead-letter topic gets its kind from its source,
+        // so the operator would have to change the source, which would lose its order.
         NORMAL if permission == Permission::Write => format!("set its {MESSAGE_TYPE}"),
         NORMAL | FIFO => format!("set kind = \"{}\"", used_as.to_lowercase()),
         _ => format!("set its {MESSAGE_TYPE}"),

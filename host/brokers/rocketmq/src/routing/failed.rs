@@ -51,8 +51,9 @@ impl FailedBrokers {
     }
 }
 
-/// Checks with a plain TCP connection whether a broker that failed is reachable again. It avoids
-/// the client library, which stops trying for 30 seconds after five failed connections.
+/// Checks with a plain TCP connection whether a broker that failed is reachable again. We don't try
+/// through the client library, because after five failed connections it would stop trying for 30
+/// seconds.
 ///
 /// # Errors
 /// The broker at `host:port` doesn't accept a connection within 2 seconds.

@@ -2,8 +2,8 @@
 //!
 //! A topic's *route* lists its brokers and queues. Sources and sinks cache routes differently. A
 //! source ([`read`]) keeps a route that the name server has lost, because it still has to
-//! acknowledge or release its messages. A sink ([`write`](mod@write)) reports a deleted topic
-//! immediately (C-13).
+//! acknowledge or release the messages that it has received. A sink ([`write`](mod@write)) reports
+//! a deleted topic immediately (C-13).
 
 mod failed;
 pub(crate) mod read;

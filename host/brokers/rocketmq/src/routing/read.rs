@@ -1,4 +1,5 @@
-//! Finds the brokers of a topic that a source reads.
+//! Finds the brokers of a topic that a source reads. The name server lists them in the topic's
+//! *route*, which this module caches.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -157,6 +158,7 @@ impl ReadRoute {
         let Ok(_guard) = refresh_lock else {
             return Err(CallError::unavailable("the name server does not answer"));
         };
+        // Another call has asked the name server while we waited for the lock.
         if self.cache.lock().refresh_at != before && !self.cache.lock().brokers.is_empty() {
             return Ok(());
         }
@@ -187,8 +189,8 @@ impl ReadRoute {
     }
 }
 
-/// The master brokers that have readable queues. Replicas can't serve a pop, because receiving with
-/// POP also writes to the broker.
+/// The master brokers that have readable queues. The host can't receive from replicas, because its
+/// POP requests also write to the broker.
 fn readable_masters(route: &TopicRouteData) -> Vec<BrokerNode> {
     let queues = route.queue_datas.iter();
     let readable: Vec<_> =

@@ -1,4 +1,5 @@
-//! Chooses the queue for a message.
+//! Chooses the queue to which a message is published. A topic has several queues, which can be on
+//! different brokers. The name server lists them in the topic's *route*, which this module caches.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -58,9 +59,10 @@ impl WriteRoute {
         }
     }
 
-    /// The queue of a message group, chosen like `SelectMessageQueueByHash` in the Java client: the
-    /// group's hash modulo the number of queues. The group moves to another queue if the number
-    /// changes, for example because a broker is down.
+    /// The queue for a message group, which is RocketMQ's ordering key. It is chosen like
+    /// `SelectMessageQueueByHash` in the Java client: the group's hash modulo the number of queues.
+    /// The group moves to another queue if the number changes, for example because a broker is
+    /// down.
     pub(crate) async fn queue_for_group(&self, group: &str) -> Result<Queue, CallError> {
         let queues = self.current().await?;
         let hash = usize::try_from(i64::from(group.java_hash_code()).unsigned_abs());

@@ -17,10 +17,12 @@ use crate::routing::read::BrokerNode;
 /// The queue number that asks for all queues of a broker.
 pub(crate) const ALL_QUEUES: i32 = -1;
 
-/// How long after its wait the broker may still work on a pop.
+/// A pop asks the broker to wait for messages for some time. The broker may still be working on the
+/// pop for this long after that time.
 const BROKER_MARGIN: Duration = Duration::from_secs(1);
 
-/// How often each queue is asked. The broker skips a queue that another pop reads at that moment.
+/// How many times each queue is asked for lost messages. Once isn't enough, because the broker
+/// skips a queue that another pop reads at that moment.
 const MAX_TRIES: usize = 2;
 
 /// The pops whose response was lost.

@@ -41,11 +41,10 @@ const SKIP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Reads a topic as a consumer group, from all brokers that have it.
 ///
-/// Each receive starts with the next broker. If there is only one, a single pop waits for messages.
-/// If there are several, the source first pops from all of them without waiting, and splits the
-/// requested number of messages between them. If there are no messages, it waits at one broker
-/// after the other, up to a second each. A message may therefore wait a second for each other
-/// broker.
+/// If there is only one broker, a single pop waits for messages. If there are several, they take
+/// turns at being asked first. The source pops from all of them without waiting, and splits the
+/// requested number of messages between them. If it gets none, it waits at one broker after the
+/// other, up to a second each. With three brokers, a new message may therefore wait two seconds.
 pub(crate) struct PopSource {
     popper: Popper,
     route: Arc<ReadRoute>,
@@ -89,9 +88,9 @@ impl PopSource {
     pub(crate) fn new(rocketmq: &Rocketmq, spec: &SourceSpec) -> Self {
         let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
         let route = Arc::new(ReadRoute::new(rocketmq, topic.clone().into()));
-        // Pop from a group's `%RETRY%` topic as from a FIFO topic. After an unordered pop, the
-        // broker fails to parse that topic's name. It then never redelivers the message, and the
-        // error also stops redeliveries for other groups.
+        // Pop from a group's `%RETRY%` topic as from a FIFO topic. If the pop were unordered, the
+        // broker would fail to parse that topic's name when it redelivers a message. The message
+        // would never return, and the error would also stop redeliveries for other groups.
         let kind = if topic.starts_with(RETRY_PREFIX) { Kind::Fifo } else { spec.kind };
         let popper = Popper {
             rocketmq: rocketmq.clone(),
@@ -133,8 +132,8 @@ impl PopSource {
     }
 
     /// Acknowledges the messages with a tag that the source doesn't read, and returns the others.
-    /// The broker compares only the hashes of tags, so it also delivers `BB` to a group that reads
-    /// `Aa`.
+    /// The broker compares only the hashes of tags. For example, `Aa` and `BB` have the same hash,
+    /// so a group that reads `Aa` also gets `BB`.
     async fn skip_other_tags(&self, deliveries: Vec<Delivery>) -> Vec<Delivery> {
         let tags = split_tags(&self.popper.tags);
         if tags.is_empty() {
@@ -268,9 +267,9 @@ impl Source for PopSource {
         Box::pin(self.settler.settle(batch))
     }
 
-    /// Lets a pop in progress finish its wait, and gives it one more second. If we dropped the pop
-    /// earlier, the broker could still lease messages to it. If there is no response by then, any
-    /// such messages come back when their lease ends, with a higher count.
+    /// Begins a shutdown. Lets a pop in progress finish its wait, and gives it one more second. If
+    /// we dropped the pop earlier, the broker could still lease messages to it. If there is no
+    /// response by then, any such messages come back when their lease ends, with a higher count.
     fn interrupt(&self) {
         self.shutdown.begin();
     }

@@ -105,7 +105,8 @@ impl Popper {
             invisible_time: millis(request.lease),
             poll_time: millis(request.wait),
             // The time of the request. The broker replaces 0 by its own time. If we sent ours and
-            // the clocks differed by half a second, pops could return nothing.
+            // the clocks differed by half a second, the broker could take the pop for expired, and
+            // return nothing.
             born_time: 0,
             // With 0, a queue that the group has never read starts with its oldest message.
             // RocketMQ's mode for the newest message doesn't reliably skip old ones. So for

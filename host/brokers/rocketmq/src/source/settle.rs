@@ -1,4 +1,4 @@
-//! Acknowledges and releases deliveries.
+//! *Settles* deliveries: acknowledges their messages, or *releases* them for a later delivery.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -114,8 +114,8 @@ impl Settler {
         if self.kind == Kind::Fifo {
             return self.send(receipt, action).await;
         }
-        // Record the receipt before sending. If this future is cancelled, the receipt stays in
-        // `unconfirmed`, so that a retry can't send a second release.
+        // Record the receipt before sending. If this future is cancelled, the receipt then stays in
+        // `unconfirmed`, and a retry can't send a second release.
         if !self.unconfirmed.add(receipt.checkpoint) {
             return Err(RequestError::gone(RELEASE_UNCONFIRMED));
         }
@@ -200,7 +200,8 @@ fn settle_failure(error: &CallError) -> SettleFailure {
     if error.status == Some(NO_MESSAGE) { SettleFailure::Gone } else { error.kind.settle_failure() }
 }
 
-/// Failed releases are rare and are retried within seconds, so few have to be remembered.
+/// The capacity of `UnconfirmedReleases`. It can be small, because failed releases are rare and are
+/// retried within seconds.
 const MAX_UNCONFIRMED: usize = 1_024;
 
 /// The receipts of releases that were sent but not confirmed. Forgets the oldest ones if there are

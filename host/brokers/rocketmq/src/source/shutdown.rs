@@ -8,8 +8,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::calls::CallError;
 
-/// Additional time for a response after the request's own wait. A broker normally needs only
-/// milliseconds.
+/// A receive asks the broker to wait for messages for some time. During a shutdown, its response
+/// may take this much longer. A broker normally needs only milliseconds.
 const RESPONSE_MARGIN: Duration = Duration::from_secs(1);
 
 /// Shortens the timeouts of requests once the host is shutting down.
@@ -75,6 +75,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn during_shutdown_a_request_gets_one_extra_second() {
+        // Each case has the second in which the shutdown starts, and the one in which `limit` gives
+        // up.
         for (shutdown_after, min) in [(0, 4), (1, 4), (3, 4), (5, 6)] {
             let elapsed = measure_wait(shutdown_after * SECOND).await;
             let max = min * SECOND + SECOND / 10;

@@ -1,6 +1,6 @@
 //! Compresses bodies that are too large for the broker. The broker's limit applies to the
-//! compressed size, so a source can deliver larger messages, and their dead letters must fit too
-//! (C-11).
+//! compressed size, so a received body can exceed the limit once it is decompressed. Its dead
+//! letter then fits only if we compress it again (C-11).
 
 use std::io::{self, Write};
 
@@ -35,7 +35,8 @@ pub(crate) async fn compress_if_large(mut wire: WireMessage) -> Result<WireMessa
 }
 
 /// Returns the compressed body and the flag for its algorithm. Prefers zlib, which all clients can
-/// read. Uses zstd if only that fits, because the original may have fitted only with zstd.
+/// read. Uses zstd if the body is too large with zlib but fits with zstd. That can happen if the
+/// sender of a rejected message used zstd.
 fn compress(body: &[u8]) -> io::Result<(Vec<u8>, i32)> {
     let mut encoder = ZlibEncoder::new(Vec::new(), Compression::default());
     encoder.write_all(body)?;

@@ -7,7 +7,7 @@ use pumphouse_contract::{TextError, text_error};
 use rocketmq_model::common::sys_flag::message_sys_flag::MessageSysFlag;
 
 /// Maximum length of a decompressed body. RocketMQ's clients send up to 4 MiB by default, but a
-/// body of zeros can grow a thousandfold.
+/// compressed body of zeros can expand to a thousand times its size.
 pub(super) const MAX_BODY_BYTES: usize = 64 * 1024 * 1024;
 
 /// [`MAX_BODY_BYTES`] as a power of two, for zstd's window.

@@ -21,8 +21,8 @@ const FIRST_POP_TIME: &str = "1ST_POP_TIME";
 /// The flags of a message that contains several messages. Only batch topics have them.
 const BATCH_FLAGS: i32 = MessageSysFlag::INNER_BATCH_FLAG | MessageSysFlag::NEED_UNWRAP_FLAG;
 
-/// Converts RocketMQ's number of redeliveries, which starts at 0, to a delivery count. Doesn't
-/// allocate if the number is valid (C-6).
+/// Converts RocketMQ's number of redeliveries, which starts at 0, to the number of deliveries
+/// including this one. Doesn't allocate if the number is valid (C-6).
 #[must_use]
 pub fn broker_count(reconsume_times: i32) -> BrokerCount {
     if reconsume_times < 0 {
@@ -75,9 +75,9 @@ pub(crate) fn undecodable_delivery(
     }
 }
 
-/// When the message was first delivered. The broker adds this time at the first redelivery. It's
-/// the time of the first pop, or of the first release if there was one. `None` for a first
-/// delivery, and on FIFO topics.
+/// When the message was first delivered. The broker adds this time at the first redelivery. If the
+/// host gave the first delivery back before its lease ended, the broker records the time of that
+/// release instead. `None` for a first delivery, and on FIFO topics.
 fn first_received_at(frame: &Frame, kind: Kind) -> Option<Timestamp> {
     let text = frame.properties.get(FIRST_POP_TIME)?;
     let is_set = kind == Kind::Normal && frame.reconsume_times > 0;

@@ -59,7 +59,8 @@ fn c_11_two_messages_with_the_same_id_have_different_positions() {
     assert_ne!(one.position, other.position);
 }
 
-/// C-6: counters and RocketMQ's own properties aren't headers.
+/// RocketMQ's own properties don't become headers. Neither do properties that look like any
+/// broker's delivery counter (C-6).
 #[test]
 fn c_6_system_properties_are_not_headers() {
     let properties = [
@@ -150,6 +151,8 @@ fn a_body_that_cannot_be_read_is_undecodable() {
     }
 }
 
+/// A *copy* is a dead letter. Headers that can't be properties, such as the reserved `WAIT`, are
+/// stored as JSON in the property `pumphouse`. A space stands for an empty body.
 #[test]
 fn c_7_copies_are_unpacked() {
     let properties = [

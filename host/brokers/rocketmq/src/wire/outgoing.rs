@@ -9,15 +9,16 @@
 //!    reads dead letters adds the empty metadata again. The properties with which RocketMQ
 //!    routed, delayed and traced the original (`POP_CK`, `DELAY`, `REAL_TOPIC`, …) aren't headers,
 //!    so the copy doesn't have them.
-//! 2. Long metadata is shortened and ends with `…`: the description has at most 4,096 bytes, each
-//!    other text 1,024. U+0001 and U+0002 become U+FFFD.
-//! 3. Some headers are packed into the list `headers`, as
-//!    `["name", "String" | "Number" | "Binary", "text or base64"]`: binary ones, empty ones, those
-//!    with U+0001 or U+0002, and those without a name or with a reserved or repeated name. Numbers
-//!    that aren't packed are properties, and the list `numbers` has their names. A message group
-//!    that has U+0001 or U+0002 or more than 1,024 bytes is replaced by its hash, and `orderingKey`
-//!    has the original. On a FIFO topic, the copy of a message without a group gets the original's
-//!    id as its group, and `orderingKey` is empty.
+//! 2. Long metadata is shortened and ends with `…`: the rejection's description has at most 4,096
+//!    bytes, each other text 1,024. U+0001 and U+0002 become U+FFFD.
+//! 3. Some headers are *packed* into a JSON object in the property `pumphouse`: binary ones, empty
+//!    ones, those with U+0001 or U+0002, and those without a name or with a reserved or repeated
+//!    name. The object's list `headers` has each one as
+//!    `["name", "String" | "Number" | "Binary", "text or base64"]`. Its list `numbers` names the
+//!    properties that are numbers. An ordering key, which RocketMQ calls a *message group*, is
+//!    replaced by its hash if it has U+0001, U+0002 or more than 1,024 bytes. The object's
+//!    `orderingKey` then has the real key. On a FIFO topic, a copy without a key gets its
+//!    deduplication id as its group, and `orderingKey` is empty.
 //! 4. If the properties are still too large, the largest headers are packed as well. `KEYS`,
 //!    `TAGS`, `content-type`, `type`, `traceparent` and `tracestate` are packed last. The JSON then
 //!    follows the body, and `pumphouse` is `{"behindBody": n}` with its length in bytes.
@@ -99,11 +100,13 @@ pub(crate) fn encode(
 ) -> Result<WireMessage, TextError> {
     let key = message.ordering_key.as_deref().unwrap_or_default();
     // Choose the message group, which is RocketMQ's ordering key. A FIFO topic requires one, so a
-    // message without a key gets its deduplication id or its id. Two handlers' dead letters of one
-    // message have different deduplication ids, so neither waits behind the other in one group.
+    // message without a key gets its deduplication id or its id. If two handlers reject the same
+    // message, their dead letters have different deduplication ids. So they get different groups,
+    // and neither waits behind the other.
     //
     // A key that is too long is replaced by its hash. A dead letter then stores the original key
-    // too. But one that has dropped all metadata can't, so it keeps the long key.
+    // too. A *bare copy*, a dead letter that had no room for any metadata, has nowhere to store it.
+    // So it uses the long key as its group.
     let group = match (key, metadata_to_send(&message)) {
         ("", _) if kind == Kind::Normal => None,
         ("", _) => Some(to_group(message.deduplication_id.as_deref().unwrap_or(id))),
@@ -120,8 +123,9 @@ pub(crate) fn encode(
     if is_redriven(&message) {
         properties.extend(names::FROM_SENDER.iter().filter_map(|name| take(&mut message, name)));
     } else if metadata_to_send(&message).is_none() && message.headers.get(TRACEPARENT).is_some() {
-        // `TRACE_CONTEXT` is a reserved name, so a handler that passes on all headers would fail.
-        // Drop it, because `traceparent` has the trace context.
+        // A received message can have the header `TRACE_CONTEXT`, but senders may not set it. So a
+        // handler that publishes with the headers that it has received would be refused. Drop the
+        // header, because `traceparent` has the trace context.
         message.headers.remove(names::TRACE_CONTEXT);
     }
     let flag = message.headers.text(names::FLAG).and_then(|text| text.parse().ok()).unwrap_or(0);
@@ -134,7 +138,7 @@ pub(crate) fn encode(
     Ok(WireMessage { body, properties, group, sys_flag: 0, flag })
 }
 
-/// Removes a header and returns it, if its value can be that of a property.
+/// Removes a header and returns it as a property. Does nothing if a property can't have its value.
 fn take(message: &mut Outgoing, name: &str) -> Option<Attribute> {
     let text = message.headers.text(name).filter(|text| !text.contains(SEPARATORS))?.to_owned();
     message.headers.remove(name);

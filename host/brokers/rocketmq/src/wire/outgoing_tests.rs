@@ -1,3 +1,7 @@
+//! Tests the conversion of messages for publishing. A *copy* is a dead letter. In these tests, it
+//! has eight properties with rejection metadata. Headers that can't be properties are *packed* into
+//! JSON. A *group* is RocketMQ's ordering key.
+
 use proptest::prelude::*;
 use pumphouse_broker_common::attributes::{EMPTY, ENCODING, PACKED};
 use pumphouse_contract::copy::names as metadata;
@@ -43,7 +47,7 @@ fn check_limits(wire: &WireMessage) -> Result<(), String> {
     }
 }
 
-/// The message that a source for dead letters returns.
+/// The message that a source would return after reading this one from RocketMQ.
 pub(crate) fn received(wire: &WireMessage) -> Message {
     let stored = stored(&wire.properties_text());
     let plain = stored.iter().filter(|(name, _)| !names::is_system(name)).cloned();
@@ -158,7 +162,8 @@ fn c_11_metadata_shrinks_if_headers_and_body_are_near_their_limits() {
     assert_eq!(wire.body, message.body);
 }
 
-/// C-11: the largest possible headers move behind the body, except those that other programs use.
+/// Headers that don't fit into the properties are appended to the body. Those that other programs
+/// use, such as `KEYS`, stay properties (C-11).
 #[test]
 fn c_11_excess_headers_move_to_a_trailer() {
     let numbered =
@@ -329,7 +334,7 @@ proptest! {
         prop_assert_eq!(sorted_headers(&read.headers), sorted_headers(&sent.headers));
         prop_assert_eq!(read.ordering_key, sent.ordering_key);
         prop_assert_eq!(read.body, sent.body);
-        // An empty description is omitted.
+        // `pairs` omits an empty description, so every name that it returns must arrive.
         for (name, _) in sent.rejection.iter().flat_map(RejectionMetadata::pairs) {
             prop_assert!(read.headers.get(name).is_some(), "{}", name);
         }
@@ -338,6 +343,7 @@ proptest! {
 
 #[test]
 fn only_a_redrive_restores_a_senders_reserved_properties() {
+    // Returns whether the first header became a property, or `None` if the message was refused.
     let sent = |headers: [(&str, &str); 2]| {
         let message = Outgoing { headers: headers.into_iter().collect(), ..Outgoing::default() };
         let wire = encode(message, Kind::Normal, "id").ok()?;

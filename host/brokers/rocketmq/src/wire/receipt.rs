@@ -18,8 +18,8 @@ const PARTS: usize = 8;
 /// Separates RocketMQ's receipt from the end of the lease.
 const LEASE_SEPARATOR: char = '|';
 
-/// The topic that contains a message. Redeliveries of a normal topic are in a retry topic of the
-/// group.
+/// The topic that contains a message. To redeliver a message of a normal topic, the broker copies
+/// it to a retry topic of the consumer group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Origin {
     /// The subscribed topic.

@@ -28,9 +28,9 @@ pub(crate) struct PopResponse<'a> {
 }
 
 impl PopResponse<'_> {
-    /// Decodes the messages. Skips those for which no receipt can be built, and all after
-    /// [`MAX_BODY_BYTES`] of decompressed bodies. Skipped messages are logged, and come back when
-    /// their lease ends.
+    /// Decodes the messages. Skips those for which no receipt can be built. Once the decompressed
+    /// bodies add up to [`MAX_BODY_BYTES`], skips all the rest. Skipped messages are logged, and
+    /// come back when their lease ends.
     pub(crate) fn deliveries(&self, mut body: Bytes) -> Vec<Delivery> {
         let (mut deliveries, mut skipped) = (Vec::new(), 0_usize);
         let mut decoded_bytes = 0;
@@ -73,9 +73,9 @@ impl PopResponse<'_> {
             _ => None,
         };
         let count = match times.map(|text| text.parse().map_err(|_| text)) {
-            // In a `%RETRY%` topic, `reconsume_times` has the attempts of an earlier push consumer.
-            // The broker's later counts for our ordered pops don't include those, so start at 0
-            // here too.
+            // This is our first delivery from a `%RETRY%` topic, where `reconsume_times` has the
+            // attempts of an earlier push consumer. The counts that the broker reports for our
+            // redeliveries won't include those attempts, so ignore them now too.
             None if is_fifo && frame.topic.starts_with(RETRY_PREFIX) => broker_count(0),
             None => broker_count(frame.reconsume_times),
             Some(Ok(times)) => broker_count(times),

@@ -1,3 +1,8 @@
+//! Tests decoding the response to a *pop*, RocketMQ's request for messages. A receipt has these
+//! parts: the first offset that the pop got from the queue, the pop's time, the lease, an internal
+//! queue, 0 for the topic or 1 for its retry topic, the broker, the queue, and the message's
+//! offset.
+
 use std::time::Duration;
 
 use bytes::{BufMut, BytesMut};
@@ -29,6 +34,7 @@ fn frame(offset: i64, times: i32, properties: &str) -> Bytes {
     frame_with_body(offset, times, properties, b"body")
 }
 
+/// Encodes a message of queue 0 as a broker does. `times` is its number of redeliveries.
 fn frame_with_body(offset: i64, times: i32, properties: &str, body: &[u8]) -> Bytes {
     let mut bytes = BytesMut::new();
     bytes.put_i32(0);
@@ -152,6 +158,9 @@ fn garbage_is_ignored() {
 /// ignored.
 #[test]
 fn c_6_the_fifo_count_comes_from_the_response() {
+    // An entry is `MARKER KEY COUNT`. The marker 0 is the topic, and 1 its retry topic. The key is
+    // a queue's number, or `qo0%5` for the message in queue 0 at offset 5, which this test
+    // receives.
     for (counts, expected) in [
         (None, 0),
         (Some(""), 0),

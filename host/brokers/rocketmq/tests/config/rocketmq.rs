@@ -198,6 +198,7 @@ fn a_name_and_its_namespace_are_not_too_long_together() {
             format!("topic = \"{}\", group = \"{}\"", "t".repeat(topic), "g".repeat(group));
         with_rocketmq(&source, DEAD).replace("[rocketmq]", "[rocketmq]\nnamespace = \"acme\"")
     };
+    // The limits are 127 characters for a topic and 120 for a group, and `acme%` takes five.
     assert_eq!(errors(&with(122, 115)), []);
     assert_eq!(errors(&with(123, 115)), at_key("source.rocketmq.topic", Code::WrongValue));
     assert_eq!(errors(&with(122, 116)), at_key("source.rocketmq.group", Code::WrongValue));
@@ -292,8 +293,8 @@ fn a_topics_address_includes_the_namespace() {
     assert_eq!(parse_valid(&valid_source("")).facts()[0].source.to_string(), "rocketmq orders");
 }
 
-/// Reading a dead-letter topic is detected with any consumer group. `max_deliveries` has no effect
-/// there, which causes a warning (C-7, F-3).
+/// The host notices that `second` reads a dead-letter topic, whatever its consumer group. It then
+/// warns that `max_deliveries` has no effect, because a dead letter's count never grows (C-7, F-3).
 #[test]
 fn c_7_a_subscription_that_reads_dead_letters_is_detected() {
     let text = valid_source("")

@@ -26,12 +26,14 @@ enum Place {
     Source,
     Destination,
     Group,
-    /// The group's entry in `forbiddenTable`.
+    /// The group's entry in the broker's `forbiddenTable`, which can keep it from reading a topic.
     Forbidden,
     /// The broker, with the setting's default, which the test restores afterwards.
     Broker(&'static str),
 }
 
+/// Each row has a setting's place, name and value, and the warnings or errors that it must cause.
+/// `WORKS` means none.
 const TABLE: &[(Place, &str, &str, &[Decision])] = &[
     (Source, "perm", "6", WORKS),
     (Source, "perm", "4", WORKS),
@@ -54,6 +56,7 @@ const TABLE: &[(Place, &str, &str, &[Decision])] = &[
     (Destination, "writeQueueNums", "3", &[Warns("never read")]),
     (Destination, "attributes", "+message.type=TRANSACTION", &[Refuses("TRANSACTION")]),
     (Destination, "attributes", "+cleanup.policy=COMPACTION", &[Warns("without KEYS")]),
+    // The group is created under another name, so the configured one is missing.
     (Group, "groupName", "\"another\"", &[Missing("group")]),
     (Group, "consumeEnable", "false", &[Refuses("consumeEnable")]),
     (Group, "consumeMessageOrderly", "true", &[Warns("keeps no order")]),
@@ -65,6 +68,7 @@ const TABLE: &[(Place, &str, &str, &[Decision])] = &[
     (Group, "consumeTimeoutMinute", "1", WORKS),
     (Forbidden, "readable", "false", &[Refuses("forbiddenTable")]),
     (Broker("72"), "fileReservedTime", "24", WORKS),
+    // This causes two warnings: one for the source's topic, and one for the dead-letter topic.
     (Broker("72"), "fileReservedTime", "2", &[Warns("is 2 h"), Warns("is 2 h")]),
     (Broker("6"), "brokerPermission", "2", &[Warns("can't be read")]),
     (Broker("6"), "brokerPermission", "4", &[Warns("can't be written")]),
@@ -117,7 +121,7 @@ async fn create(server: &RocketMq, name: &str, place: Place, setting: &str, valu
     create_group(broker, name, false, changes).await;
 }
 
-/// Has a separate server, because it changes the broker.
+/// This test starts a separate server, because it changes the broker's settings.
 #[tokio::test]
 async fn each_setting_works_or_causes_a_warning_or_is_refused() {
     let server = start_server(Setup::default()).await;
@@ -144,6 +148,8 @@ async fn each_setting_works_or_causes_a_warning_or_is_refused() {
     let absent = subject(&rocketmq, "validate", "ours", "absent");
     let exists =
         async || ask(&server, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &[], "").await.contains("absent");
+    // The broker now creates any group that a client asks for. A check must not make it do that,
+    // but a start may.
     absent.validate().await.expect("a start would succeed");
     assert!(!exists().await, "a check has created the group");
     absent.open().await.expect("the broker creates the group");
@@ -165,6 +171,7 @@ async fn what_the_host_may_not_ask_is_unverified() {
         // This case comes first, because later checks would reuse a list of groups that an earlier
         // one has read.
         (GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &[Unverified("Group:*")]),
+        // One warning for the source's topic, and one for the dead-letter topic.
         (GET_BROKER_CONFIG, &[Unverified("retention"); 2]),
         (GET_CONSUMER_CONNECTION_LIST, &[Unverified("the clients of group")]),
         (GET_MAX_OFFSET, &[Unverified("%DLQ%")]),

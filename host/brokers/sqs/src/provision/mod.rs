@@ -1,5 +1,5 @@
-//! Creates and checks queues, topics and subscriptions before use. May add a missing policy, but
-//! overwrites nothing.
+//! Creates and checks queues, topics and subscriptions before use. May add a missing redrive policy
+//! or access policy to a queue, but overwrites nothing.
 
 mod policy;
 mod queue;
@@ -12,7 +12,7 @@ pub(crate) use self::queue::Admin;
 use self::queue::{RedrivePolicy, missing};
 use crate::{Provision, ProvisionError, QueueProperties, SourceSpec, Sqs};
 
-/// A queue that can be read. Under `Assume`, only its URL is known.
+/// A queue that can be read. With `Provision::Assume`, only its URL is known.
 #[derive(Default)]
 pub(crate) struct CheckedQueue {
     pub(crate) url: String,

@@ -20,8 +20,8 @@ pub(crate) fn policy_for(topic: &str, queue: &str) -> String {
     .to_string()
 }
 
-/// Whether any statement may let the topic send. Ignores the principals. Conditions that can't be
-/// checked here count as met.
+/// Whether any statement might allow the topic to send. Ignores the principals. Conditions that
+/// can't be checked here count as met.
 pub(crate) fn allows(policy: &str, topic: &str) -> bool {
     statements_about_sending(policy, "Allow")
         .iter()

@@ -21,8 +21,8 @@ const MAX_RETENTION_SECONDS: u64 = 14 * 24 * 60 * 60;
 /// Makes the calls that provision one source or destination.
 pub(crate) struct Admin<'a> {
     pub(super) sqs: &'a Sqs,
-    /// The configured queue or topic. Every error names it, even if the call is about a queue's topic
-    /// or dead-letter queue.
+    /// The configured queue or topic. Every error names it, even if the call is about a queue's
+    /// topic or dead-letter queue.
     pub(super) resource: &'a str,
     /// Whether the `ensure_` methods create what is missing.
     pub(super) may_create: bool,
@@ -78,8 +78,8 @@ impl<'a> Admin<'a> {
         }
     }
 
-    /// Finds a queue, or creates it if `may_create` is true and it is configured by name.
-    /// `attribute` is only set on a new queue. `None` if the queue is still missing.
+    /// Finds a queue. Creates a missing one if `may_create` is true, unless `name` is a URL or an
+    /// ARN. `attribute` is only set on a new queue. `None` if the queue is still missing.
     async fn ensure_queue(
         &self,
         name: &str,
@@ -94,7 +94,8 @@ impl<'a> Admin<'a> {
         let request = self.sqs.client.create_queue().queue_name(name);
         match self.call(request.set_attributes(Some(attributes)).send()).await {
             Ok(_) => tracing::info!(queue = name, "queue created"),
-            // Someone else created it in the meantime. The caller finds any differences.
+            // Someone else created it in the meantime. If its settings differ from ours, the
+            // caller's checks report that.
             Err(error) if error.status.as_deref().is_some_and(already_exists) => {}
             Err(error) => return Err(error.into_provision_error(self.resource, "CreateQueue")),
         }

@@ -39,8 +39,9 @@ fn of_retention(queue: &Queue) -> Option<Warning> {
     )))
 }
 
-/// Checks the dead-letter queue of a redrive policy that the configuration doesn't describe. The
-/// host works without access to that queue, so a missing permission is only a warning.
+/// If the queue has a redrive policy although the configuration describes none, checks that
+/// policy's dead-letter queue. The host works without access to that queue, so a missing permission
+/// is only a warning.
 pub(super) async fn of_redrive_policy(
     admin: &Admin<'_>,
     queue: &Queue,

@@ -73,8 +73,8 @@ impl AwsCliMessage {
     }
 }
 
-/// Decodes `Sns` in a record of a test event, like a source that removes envelopes. Only `Message`
-/// is required.
+/// Decodes the object `Sns` in a record of a Lambda test event. It is an SNS envelope, and is
+/// decoded like one from a queue. Only its field `Message` is required.
 ///
 /// # Errors
 /// A field is missing or invalid.

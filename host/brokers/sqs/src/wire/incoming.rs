@@ -54,9 +54,9 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
     attributes.sort_unstable_by(|a, b| a.name.cmp(&b.name));
 
     let packed = take_packed(&mut attributes).unwrap_or_default();
-    // A message with rejection metadata is a dead letter that somebody has moved back to this
-    // queue. It has no SNS envelope, because we removed the envelope before we wrote the dead
-    // letter.
+    // A message with rejection metadata is a dead letter, for example one that somebody has moved
+    // back to its source. It has no SNS envelope, because we removed the envelope before we wrote
+    // the dead letter.
     let envelope = if packed.metadata.is_empty() { envelope } else { Envelope::Raw };
     let mut metadata = LambdaMetadata::default();
     let decoded = decode_body(&mut message, &mut attributes, &mut metadata, envelope);
@@ -102,8 +102,8 @@ fn with_system_attributes(metadata: LambdaMetadata, sqs: SqsMessage) -> LambdaMe
 /// For a redrive: removes the SNS envelope and the body's encoding from a dead letter that still
 /// has them, for example because it was undecodable when it was rejected.
 pub(crate) fn decode_again(mut message: Message, envelope: Envelope) -> Result<Message, TextError> {
-    // Never remove a second envelope. The sender's body may look like one, and could then forge
-    // SNS's fields.
+    // If the host has already removed an envelope, don't remove another. The sender could make its
+    // body look like an envelope, and so forge SNS's fields.
     let was_unwrapped = message.headers.get(sns_headers::MESSAGE_ID).is_some();
     let envelope = if was_unwrapped { Envelope::Raw } else { envelope };
 

@@ -91,6 +91,8 @@ fn c_11_a_copy_is_read_as_the_original_with_its_metadata() {
 #[test]
 fn a_copy_that_is_moved_back_does_not_grow_and_its_handler_sees_the_original() {
     let first = round_trip(copy(), false);
+    // Somebody has moved the dead letter back to its source. Its handler sees the eight headers
+    // with rejection metadata only if the subscription is meant to read dead letters.
     let moved_back = Arc::new(read(first.clone(), Envelope::Enveloped));
     let origin = copy().rejection.expect("metadata").original_topic;
     assert_eq!(for_handler(&moved_back, &origin, true).headers.len(), copy().headers.len() + 8);
@@ -165,6 +167,7 @@ fn c_6_the_count_comes_only_from_the_system_attribute() {
             .message_attributes("ApproximateReceiveCount", number.clone())
             .build()
     };
+    // `ApproximateReceiveCount` starts at 1, and the handler's count at 0.
     for (wire, presented) in [("1", 0), ("3", 2), ("0", 0)] {
         assert_eq!(to_delivery(message(wire), lease(), RAW).broker_count.count(), Count(presented));
     }
@@ -299,6 +302,8 @@ fn c_11_a_copy_keeps_an_x_ray_header_as_a_system_attribute_if_it_is_valid() {
 #[test]
 fn a_redriven_message_keeps_its_group_and_attributes_or_is_refused() {
     let trace = "Root=1-5759e988-bd862e3fe1be46a994272793;Parent=53995c3f42cd8ad8;Sampled=1";
+    // `count` is the number of the sender's attributes. The redrive's headers need one more, so a
+    // message with ten is refused.
     for count in 1..=10 {
         let mut headers = pumphouse_test_support::numbered_headers(count - 1);
         headers.set("tracestate", "a=b");

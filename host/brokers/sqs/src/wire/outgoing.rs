@@ -111,7 +111,8 @@ pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessa
     check_size(wire, limits)
 }
 
-/// Removes the X-Ray header, if it can be a system attribute.
+/// Removes the X-Ray header and returns its value, if SQS would accept it as the system attribute
+/// `AWSTraceHeader`.
 fn take_trace_header(headers: &mut Vec<Attribute>) -> Option<String> {
     let index = headers.iter().position(|header| {
         header.name == AWS_TRACE_HEADER && header.value.as_str().is_some_and(xray::is_valid)
@@ -120,7 +121,8 @@ fn take_trace_header(headers: &mut Vec<Attribute>) -> Option<String> {
 }
 
 /// Removes trace headers from a message that doesn't fit, the least useful first. A removed
-/// `traceparent` travels as an X-Ray header instead, unless the message already has such a header.
+/// `traceparent` is sent as an X-Ray header instead, which doesn't count towards the limits. It is
+/// lost if the message already has such a header.
 fn make_room(wire: &mut WireMessage, headers: &mut Vec<Attribute>, limits: QueueLimits) {
     let max_bytes = limits.max_message_bytes.unwrap_or(MAX_MESSAGE_BYTES);
     for name in [TRACESTATE, TRACEPARENT] {
@@ -174,7 +176,8 @@ fn encode_redriven(
         // received the message, and will do so again.
         headers.retain(|it| it.name != TRACEPARENT || it.value.as_str() != Some(&derived));
     }
-    // Numbers skip our check, which is stricter than SQS's. SQS has already accepted them once.
+    // Add the numbers here, so that `encode_plain` doesn't check them. Our check of numbers is
+    // stricter than SQS's, and SQS has already accepted these in the original.
     wire.attributes.extend(headers.extract_if(.., |it| matches!(it.value, HeaderValue::Number(_))));
     encode_plain(wire, headers, limits, false)
 }
@@ -188,8 +191,9 @@ fn encode_bare_copy(
 ) -> Result<WireMessage, TextError> {
     encode_plain(wire.clone(), headers.clone(), limits, true).or_else(|_| {
         // Try again without the headers that the host may have added when it received the original.
-        // The `traceparent` may come from the X-Ray header, which didn't count towards the
-        // original's size. The fields of an SNS envelope weren't among its ten attributes.
+        // They can exceed limits that the original met. A `traceparent` may come from the X-Ray
+        // header, which didn't count towards the original's size. The fields of an SNS envelope
+        // weren't among the original's ten attributes.
         let is_added = |name: &str| {
             [AWS_TRACE_HEADER, TRACEPARENT].contains(&name) || sns_headers::ALL.contains(&name)
         };
@@ -254,8 +258,8 @@ fn split_headers(headers: Vec<Attribute>, max_plain: usize) -> (Vec<Attribute>, 
             Some(_) => packed.push(attribute),
         }
     }
-    // If too many remain, sort the `PACK_LAST` headers first and the rest by size. Pack the
-    // smallest of the rest.
+    // If too many remain, pack the smallest. Spare the headers in `PACK_LAST`, which other programs
+    // read most often, by sorting them to the front.
     plain.sort_by_cached_key(|header| {
         (!PACK_LAST.contains(&header.name.as_str()), entry_length(header))
     });

@@ -1,3 +1,7 @@
+//! Tests the conversion of messages for publishing. A *copy* is a dead letter. Its rejection
+//! metadata is JSON in the attribute `PACKED`, and headers that can't be attributes are *packed*
+//! into that JSON too.
+
 use bytes::Bytes;
 use proptest::prelude::*;
 use pumphouse_contract::{Headers, RejectionMetadata};
@@ -17,8 +21,7 @@ fn packed_in(wire: &WireMessage) -> Packed {
     unpack(attribute.value.as_str().expect("a text")).expect("metadata")
 }
 
-/// A "copy" in these tests is a dead letter. This one has two more headers than `count`: a media
-/// type and a `traceparent`.
+/// This dead letter has `count` numbered headers, and two more: a content type and a `traceparent`.
 #[test]
 fn a_copy_has_at_most_ten_attributes_and_loses_none() {
     for count in 7..=10 {
@@ -117,6 +120,7 @@ fn an_ordinary_message_is_sent_unchanged_or_refused() {
 fn c_11_metadata_shrinks_if_the_body_is_near_the_limit() {
     let plain = Outgoing { rejection: None, ..sample_copy(numbered_headers(2), b"text") };
     let original = encode(plain.clone(), QUEUE).expect("it fits");
+    // Each case has the bytes that the original leaves free, and the metadata values that remain.
     for (spare_bytes, names) in [(0, 0), (80, 1), (1_000, 8)] {
         let limits =
             QueueLimits { is_fifo: false, max_message_bytes: Some(original.size() + spare_bytes) };
@@ -172,8 +176,8 @@ fn header() -> impl Strategy<Value = (String, HeaderValue)> {
     ("[ -~]{0,12}|[a-z]{1,12}", value)
 }
 
-/// Enough for the metadata without its description, and for the names and types of the packed
-/// attributes.
+/// Bytes that are enough for the metadata without its description, and for the names and types of
+/// the packed attributes.
 const OVERHEAD: usize = 4_096;
 
 proptest! {

@@ -1,6 +1,6 @@
 //! The attribute [`PACKED`](crate::PACKED). Its JSON contains a dead letter's metadata, and
-//! everything that doesn't fit into SQS's ten attributes. In a redriven message, it has only the
-//! redrive's headers.
+//! everything that doesn't fit into SQS's ten attributes. A redriven message can have the attribute
+//! too, but then it contains only the headers that the redrive has added.
 
 use pumphouse_broker_common::packed::{parse_value, value_to_text};
 use pumphouse_contract::RejectionMetadata;

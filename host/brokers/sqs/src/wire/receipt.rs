@@ -1,5 +1,6 @@
-//! Our receipt for a delivery. It contains SQS's receipt handle and the time of the receive. A
-//! release needs that time, because SQS hides a message for at most 12 hours after its receive.
+//! Our receipt for a delivery. It contains SQS's receipt handle and the time of the receive. The
+//! host needs that time to limit the delay of a retry, because SQS hides a message for at most 12
+//! hours after its receive.
 
 use std::time::Duration;
 

@@ -1,5 +1,6 @@
-//! The system attribute `AWSTraceHeader`: `Root=1-…;Parent=…;Sampled=…`. It counts neither towards
-//! a message's ten attributes nor towards its size.
+//! Checks and converts X-Ray's trace context, which SQS carries in the system attribute
+//! `AWSTraceHeader`: `Root=1-…;Parent=…;Sampled=…`. It counts neither towards a message's ten
+//! attributes nor towards its size.
 
 use pumphouse_contract::TraceContext;
 

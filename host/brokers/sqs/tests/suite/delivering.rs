@@ -82,7 +82,8 @@ async fn plain_messages_of_other_programs_are_read(endpoint: &str) {
     assert_eq!(again.message.headers, got.message.headers);
 }
 
-/// The servers answer differently. Neither may lose the message or make the host retry forever.
+/// The two emulators answer differently to the receipt of an earlier delivery. Such a receipt must
+/// neither lose the message nor make the host retry forever.
 async fn a_stale_receipt_harms_nothing(endpoint: &str) {
     use pumphouse_contract::ports::SettleFailure;
     let (sqs, queue) = (connect(endpoint).await, unique("stale"));
@@ -164,6 +165,7 @@ async fn a_receive_from_an_empty_queue_waits_for_the_requested_time(endpoint: &s
     let proxy = SqsProxy::start(endpoint).await.expect("a proxy");
     let (sqs, queue) = (connect(&proxy.endpoint()).await, unique("empty"));
     let source = source(&sqs, &queue).await;
+    // Each case has the requested wait and the shortest acceptable one, in milliseconds.
     for (wait, min) in [(0, 0), (300, 300), (1_000, 900)]
         .map(|(w, l)| (Duration::from_millis(w), Duration::from_millis(l)))
     {

@@ -1,4 +1,4 @@
-//! Region, endpoint and credentials from the usual AWS sources.
+//! Tests that the host finds its region, endpoint and credentials where AWS's tools do.
 //!
 //! A process can't safely change its own environment, so each test runs itself again in a child
 //! process.
@@ -98,7 +98,8 @@ async fn requests_go_through_the_proxy_unless_no_proxy_names_the_host() {
     }
     let test = "requests_go_through_the_proxy_unless_no_proxy_names_the_host";
     let (server, closed) = (common::fauxqs().await, "http://127.0.0.1:9");
-    // The server can act as the proxy, because it accepts requests for any host.
+    // The emulator can act as the proxy, because it accepts requests for any host. The first run
+    // works only if it uses the proxy, and the second only if it doesn't.
     run_in_child(test, &[("PUMPHOUSE_TEST_ENDPOINT", closed), ("HTTP_PROXY", &server)]);
     run_in_child(
         test,
@@ -140,11 +141,12 @@ async fn credentials_of_the_default_chain_are_renewed() {
     run_in_child("credentials_of_the_default_chain_are_renewed", &variables);
     let fetched = std::fs::read_to_string(&calls).expect("the program was called").lines().count();
     std::fs::remove_dir_all(&folder).expect("removed");
-    // Without renewal, there would be only one call for each of the two connections.
+    // Without renewal, the program would run at most once for each of the host's two SQS clients.
     assert!(fetched > 2, "{fetched}");
 }
 
-/// The credentials expire so soon that the SDK always renews them.
+/// Writes a profile whose credentials come from a script, and returns its path. The script adds a
+/// line to `calls` each time. Its credentials expire so soon that the host always renews them.
 fn profile(folder: &Path, calls: &Path) -> String {
     let program = folder.join("program.sh");
     let script = format!(

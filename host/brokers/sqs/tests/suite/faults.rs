@@ -1,4 +1,5 @@
-//! Failures between the host and SQS, simulated by a proxy in front of real servers.
+//! Failures between the host and SQS, simulated by a proxy in front of two emulators. To *settle* a
+//! message is to delete it, or to *release* it for a later delivery.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -100,7 +101,7 @@ async fn entries_of_a_batch_fail_separately(endpoint: &str) {
                 assert!(error.text.contains(code), "{}", error.text);
                 assert_eq!(error.settlement.receipt, delivery.receipt);
             }
-            // Only confirmed entries are done. The others can be retried.
+            // The two failed entries had no effect, so a retry succeeds.
             let again = error.into_iter().map(|it| it.settlement).collect();
             assert!(fixture.source.settle(again).await.iter().all(Result::is_ok));
         }
@@ -159,6 +160,7 @@ async fn an_unanswered_settlement_times_out(endpoint: &str) {
 async fn an_unconfirmed_publish_fails(endpoint: &str) {
     let timeouts = Timeouts { publish: Duration::from_secs(3), ..Timeouts::default() };
     let fixture = Fixture::with_timeouts(endpoint, timeouts).await;
+    // Each of the next five publishes meets one of these faults.
     fixture.proxy.on("SendMessage").nth(1).hang();
     fixture.proxy.on("SendMessage").nth(1).drop_before();
     fixture.proxy.on("SendMessage").nth(1).drop_after();
@@ -172,7 +174,8 @@ async fn an_unconfirmed_publish_fails(endpoint: &str) {
     fixture.proxy.on("SendMessage").nth(1).error(403, "AccessDenied", "no");
     let error = fixture.sink.publish(outgoing("denied")).await.expect_err("denied");
     assert!(matches!(error, PublishError::Unavailable(..)), "{error}");
-    // One message was forwarded before its connection was dropped.
+    // Exactly one message has arrived: `drop_after` forwarded its request, and lost only the
+    // answer.
     ack(fixture.source.as_ref(), &receive_one(fixture.source.as_ref(), LEASE).await).await;
     assert!(is_empty(fixture.source.as_ref()).await);
 }

@@ -1,4 +1,4 @@
-//! Messages that handlers publish: checks, delays and batches.
+//! Tests how the messages that handlers publish are checked, delayed, and sent in batches.
 
 use std::time::Duration;
 
@@ -85,7 +85,7 @@ async fn a_fifo_queue_gets_a_valid_group_for_any_key(endpoint: &str) {
     let keys = [Some("plain"), Some("ü \0"), None, None];
     let messages = || keys.into_iter().enumerate().map(|(n, key)| from_handler(n, key));
 
-    // The queue drops the repeats.
+    // Publish all four twice. The repeats have the same deduplication ids, so the queue drops them.
     for _ in 0..2 {
         let ids = publish_all(sink.as_ref(), messages()).await;
         assert!(ids.iter().all(Result::is_ok), "{ids:?}");

@@ -83,7 +83,7 @@ async fn c_15_an_existing_policy_is_never_changed(endpoint: &str) {
     let error = sqs.source(configured(7)).await.err().expect("it differs");
     assert!(error.to_string().contains("maxReceiveCount is 5, expected 7"), "{error}");
     assert!(!error.is_retryable());
-    // Without `native`, any policy is accepted.
+    // If the configuration describes no redrive policy (`native`), any policy is accepted.
     sqs.source(SourceSpec::new(&queue, Provision::Create)).await.expect("a source");
     assert_eq!(attributes(endpoint, &queue).await["RedrivePolicy"], before);
 }
@@ -171,7 +171,8 @@ async fn a_sink_notices_a_raised_size_limit() {
 }
 
 /// Reading the depth also updates the limit, but the host never reads the depth of a queue that a
-/// handler publishes to. Such a sink relies on the check.
+/// handler publishes to. Such a sink learns of a new limit only when the host checks its queue
+/// again.
 #[tokio::test]
 async fn checking_a_queue_again_updates_the_size_limit_of_its_sinks() {
     let endpoint = common::fauxqs().await;

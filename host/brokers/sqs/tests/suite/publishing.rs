@@ -89,7 +89,9 @@ async fn c_11_a_copy_fits_the_queues_own_size_limit() {
     let limits = json!({ "QueueName": dead, "Attributes": { "MaximumMessageSize": "2048" } });
     call_raw(endpoint, "CreateQueue", limits).await;
     let copies = crate::common::source(&sqs, &dead).await;
-    // Under `Assume` the limit is unknown, and the broker refuses larger messages.
+    // With `Assume`, the sink doesn't know the limit, so the dead letter shrinks only after the
+    // server has refused it. `described` says whether the body leaves room for a shortened
+    // description.
     for (provision, size, described) in [
         (Provision::Validate, 1_000, true),
         (Provision::Validate, 2_048, false),

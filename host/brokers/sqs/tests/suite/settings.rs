@@ -25,6 +25,8 @@ enum Place {
 const REDRIVE: &str = r#"{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:NAME-native","maxReceiveCount":9}"#;
 const DENY: &str = r#"{"Statement":[{"Effect":"Deny","Principal":"*","Action":"sqs:*"}]}"#;
 
+/// Each row has an attribute's place, name and value, and the warnings or errors that it must
+/// cause. `WORKS` means none.
 const TABLE: &[(Place, &str, &str, &[Decision])] = &[
     (Source, "DelaySeconds", "900", WORKS),
     (Source, "VisibilityTimeout", "0", WORKS),
@@ -61,7 +63,8 @@ async fn subject(endpoint: &str, provision: &str, keys: &str) -> Subject {
     Subject::new(SqsBroker::default(), connect(endpoint).await, &section, keys)
 }
 
-/// Lets the host create everything. Returns the subscription's keys, without `native`.
+/// Lets the host create everything. Returns the keys for the host's configuration. They omit the
+/// redrive policy (`native`), so that a test may change it on the queue.
 async fn create(endpoint: &str, name: &str, place: Place) -> String {
     let suffix = if matches!(place, FifoSource) { ".fifo" } else { "" };
     let mut keys = format!(

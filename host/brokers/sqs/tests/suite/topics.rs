@@ -71,7 +71,7 @@ async fn raw_and_enveloped_deliveries_are_decoded_alike() {
     }
 }
 
-/// Such a message can still be acknowledged.
+/// An undecodable message is still delivered, and can be acknowledged.
 #[tokio::test]
 async fn a_body_without_an_envelope_is_undecodable() {
     let endpoint = common::fauxqs().await;
@@ -242,7 +242,8 @@ async fn p_5_a_message_that_a_topic_or_its_queues_would_refuse_fails_at_the_call
     }
 }
 
-/// Any other error would make the host wait for the topic, and send the message again forever.
+/// The error must be `Refused`. Any other would make the host wait for the topic, and send the
+/// message again forever.
 #[tokio::test]
 async fn without_a_known_limit_the_topic_refuses_a_large_message() {
     let sqs = connect(&common::fauxqs().await).await;

@@ -1,4 +1,6 @@
-//! What is created, what stays unchanged, and when nothing is called.
+//! Tests which topics and subscriptions the host creates, which it leaves unchanged, and when it
+//! sends no request to Pub/Sub. `native(7, &dead)` configures Pub/Sub's own dead-letter policy,
+//! which moves a message to the topic `dead` after 7 deliveries.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -72,7 +74,8 @@ async fn f_2_facts_come_from_the_subscription() {
     assert!(error.to_string().contains("does not exist"), "{error}");
 }
 
-/// Another program may have created the policy (F-2).
+/// Another program may have created the dead-letter policy, which makes Pub/Sub count deliveries
+/// (F-2).
 #[tokio::test]
 async fn f_2_an_existing_policy_enables_counting_even_if_not_configured() {
     let endpoint = emulator().await;
@@ -84,6 +87,8 @@ async fn f_2_an_existing_policy_enables_counting_even_if_not_configured() {
         let source = pubsub.source(spec(&name, provision)).await.expect("a source");
         assert!(source.capabilities().count_advances, "{provision:?}");
     }
+    // With `Assume`, the host doesn't ask Pub/Sub for the policy, and `spec` configures none. So
+    // the host expects no delivery counts.
     let assumed = pubsub.source(spec(&name, Provision::Assume)).await.expect("a source");
     assert!(!assumed.capabilities().count_advances, "nothing was asked, and none is configured");
 }

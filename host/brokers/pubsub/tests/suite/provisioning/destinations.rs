@@ -1,4 +1,5 @@
-//! Topics to publish to. Without a subscription, published messages are lost.
+//! Tests creating and checking the topics that the host publishes to. A topic without a
+//! subscription loses its messages.
 
 use google_cloud_pubsub::model::Subscription;
 use pumphouse_contract::event_source::EventSource;
@@ -24,7 +25,7 @@ async fn a_new_destination_gets_a_subscription() {
     }
     let destination = raw.read(&id).await.expect("it is kept");
     assert_eq!(destination.topic, topic(&id));
-    // The emulator allows at most 7 days, Google 31.
+    // The host asks for 31 days of retention, but the emulator allows only 7.
     assert_eq!(seconds(destination.message_retention_duration), Some(7 * 24 * 60 * 60));
     let validated = SinkSpec { provision: Provision::Validate, ..spec };
     pubsub.sink(validated).await.expect("a sink");

@@ -1,4 +1,5 @@
-//! Every difference that a subscription can have, one by one and all together.
+//! Tests each way in which an existing subscription can differ from the configuration, one by one
+//! and all together. `native` configures Pub/Sub's own dead-letter policy.
 
 use std::time::Duration;
 
@@ -9,7 +10,8 @@ use super::{
     RawAdmin, assert_each, clients, differences, native, spec, subscription, topic, unique,
 };
 
-/// A subscription whose topic has the same name, both created by another program.
+/// Creates a topic as another program would. Returns default settings for a subscription with the
+/// same name, which the caller must create.
 async fn plain(raw: &RawAdmin, name: &str) -> Subscription {
     raw.create_topic(name).await;
     Subscription::new().set_name(subscription(name)).set_topic(topic(name))
@@ -111,7 +113,8 @@ async fn each_difference_is_reported() {
         assert_each(&found, &[text]);
         assert!(!found[0].contains("secret-path"), "an endpoint may hold a secret: {found:?}");
     }
-    // A stream sets its own deadline.
+    // A stream sets its own acknowledgement deadline, so the subscription's may be shorter than the
+    // lease.
     let name = unique("each");
     let created = plain(&raw, &name).await;
     raw.create_subscription(created).await;

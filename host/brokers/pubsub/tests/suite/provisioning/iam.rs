@@ -1,5 +1,5 @@
-//! Granting Pub/Sub's service agent the roles for a dead-letter policy, and which errors the host
-//! tolerates in that (C-16).
+//! Tests how the host grants Pub/Sub's service agent the two roles that a dead-letter policy needs.
+//! Some errors of those calls cause only a warning, and the others stop the start (C-16).
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -86,6 +86,7 @@ fn members(policy: Option<&Policy>, role: &str) -> Vec<String> {
     matching.flat_map(|binding| binding.members).collect()
 }
 
+/// Returns who may publish to the dead-letter topic, and who may read the subscription.
 fn grants(server: &IamServer, names: &Names) -> (Vec<String>, Vec<String>) {
     let script = server.script();
     (
@@ -154,6 +155,8 @@ async fn try_every_status(call: Call) {
 #[tokio::test]
 async fn c_16_a_denied_grant_makes_no_further_call() {
     let emulator = emulator().await;
+    // `expected` counts the requests for `Project`, `Get` and `Set`. There are two roles, and each
+    // is given up at the denied call.
     for (call, expected) in
         [(Call::Project, (2, 0, 0)), (Call::Get, (2, 2, 0)), (Call::Set, (2, 2, 2))]
     {

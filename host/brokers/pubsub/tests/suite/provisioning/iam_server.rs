@@ -1,8 +1,9 @@
-//! A server that follows a script for policies and projects, and forwards all other calls to the
-//! emulator.
+//! A fake server for IAM policies and Resource Manager, whose answers a test sets in `Script`. It
+//! forwards all other calls to the Pub/Sub emulator.
 //!
 //! The calls for policies use gRPC over HTTP/2, and those for topics and subscriptions use
-//! HTTP/1.1. An HTTP/2 connection starts with the bytes `PRI`.
+//! HTTP/1.1. The server tells them apart by their first bytes: an HTTP/2 connection starts with
+//! `PRI`.
 
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;

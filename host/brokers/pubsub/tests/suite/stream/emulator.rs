@@ -54,7 +54,8 @@ async fn wait_for_buffered(reader: &Reader, expected: usize) {
     eventually(&format!("{expected} buffered"), || reader.source.buffered() == expected).await;
 }
 
-/// Each release of a key's first message also raises the delivery counts of its later ones (S-6).
+/// When the host releases a key's first message for a later delivery, it must release the key's
+/// buffered messages too, to keep their order (S-6). That raises their delivery counts.
 #[tokio::test]
 async fn releasing_a_message_keeps_its_keys_order_and_raises_later_counts() {
     let emulator = PubsubEmulator::start().await.unwrap();
@@ -71,6 +72,7 @@ async fn releasing_a_message_keeps_its_keys_order_and_raises_later_counts() {
         reader.release(vec![head], delay).await;
     }
     // The emulator pushes `d` immediately, although the earlier messages of its key were released.
+    // So the source releases `d` too, which gives it the count 1.
     publish(&emulator, "k", &["d"]).await;
     for _ in 0..4 {
         let next = reader.receive_one().await;

@@ -1,4 +1,5 @@
-//! Drives a stream's source as a pump does.
+//! Tests of receiving with `StreamingPull`, and their helpers. `Reader` uses a source as the host's
+//! message loop does.
 
 mod emulator;
 mod overtaking;
@@ -15,7 +16,8 @@ use pumphouse_test_support::request;
 
 pub(crate) const S: fn(u64) -> Duration = Duration::from_secs;
 
-/// How often a settlement is tried, because a server that has just started may answer too late.
+/// How many times an ack or a release is tried. Once isn't enough, because a server that has just
+/// started may answer too late.
 const TRIES: u32 = 3;
 
 /// The system clock, which tests can advance.
@@ -57,7 +59,8 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    /// A stream with the shortest possible lease, 40 s.
+    /// Opens a source that asks for a lease of 10 s. The stream adds 30 s for waiting in its
+    /// buffer, so messages are leased for 40 s.
     pub(crate) async fn new(endpoint: &str, configure: impl FnOnce(&mut SourceSpec)) -> Self {
         let clock = Arc::new(TestClock::default());
         let mut spec = SourceSpec::new("sub", Provision::Assume);
@@ -95,7 +98,7 @@ impl Reader {
         self.receive_for(max, S(5)).await
     }
 
-    /// Waits for the next message, and retries after errors as a pump does.
+    /// Waits for the next message, and retries after errors as the host does.
     pub(crate) async fn receive_one(&self) -> Delivery {
         let end = Instant::now() + S(60);
         loop {

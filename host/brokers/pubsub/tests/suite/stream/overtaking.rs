@@ -1,6 +1,6 @@
-//! Shows without this crate that the emulator loses a key's order when a stream ends. The
-//! randomized end-to-end test tolerates that in its `checker/safety.rs`. If this test fails with a
-//! newer emulator, remove that exception.
+//! Shows that Google's emulator loses a key's order when a stream ends. The test uses a plain gRPC
+//! client, so this crate can't be the cause. The randomized end-to-end test tolerates that in its
+//! `checker/safety.rs`. If this test fails with a newer emulator, remove that exception.
 
 use std::future::ready;
 
@@ -11,8 +11,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::common::{RawClient, emulator, subscription, topic, unique};
 
-/// Opens a stream as a new client, and closes it after the first push. Returns the bodies, which
-/// stay leased for ten minutes.
+/// Opens a stream as a new client, and closes it after the first push. Returns the bodies of the
+/// pushed messages. Those messages stay leased for ten minutes.
 async fn read_one_push(raw: &mut RawClient, name: &str) -> Vec<Vec<u8>> {
     let request = api::StreamingPullRequest {
         subscription: subscription(name),

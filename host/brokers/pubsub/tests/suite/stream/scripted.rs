@@ -1,5 +1,5 @@
-//! Streams against a scripted server: which messages are buffered, which are released together, and
-//! how a stream continues after it ends.
+//! Streams against a scripted server: which messages are buffered, which are *released* (given back
+//! for a later delivery) together, and how a stream continues after it ends.
 
 use std::time::Duration;
 
@@ -27,7 +27,8 @@ async fn expect_and_ack(reader: &Reader, bodies: &[&str]) {
     }
 }
 
-/// If handlers are free in time, buffered messages need no calls except their acks (C-6).
+/// If buffered messages are handled well before their leases end, they need no requests except
+/// their acks (C-6).
 #[tokio::test]
 async fn buffering_needs_no_extra_calls() {
     let (server, reader) = start(|spec| spec.concurrency = 3).await;
@@ -73,7 +74,7 @@ async fn overflow_is_released_in_order_with_a_delay() {
     reader.ack(vec![head]).await;
 }
 
-/// The counts of later messages go up too, although no handler saw them.
+/// The delivery counts of the key's later messages go up too, although no handler saw them.
 #[tokio::test]
 async fn releasing_a_message_also_releases_the_rest_of_its_key() {
     let (server, reader) = start(|spec| spec.ordered = true).await;
@@ -189,13 +190,14 @@ async fn a_retryable_release_failure_keeps_the_key_blocked() {
     assert_eq!(reader.receive_for(10, S(0)).await.unwrap().len(), 0);
     assert_eq!(reader.source.buffered(), 1);
     reader.release(vec![head], NOW).await;
-    // The release has a delay of 1 s. Without one, the emulator would put these messages behind
-    // others of their key.
+    // The source has raised the delay from 0 to 1 s. Without a delay, Google's emulator would put
+    // these messages behind others of their key.
     assert_eq!(server.modified(), vec![(vec!["a".into(), "b".into()], 1)]);
     expect_and_ack(&reader, &["a", "b"]).await;
 }
 
-/// The emulator sends new messages although an earlier one of their key was released.
+/// Google's emulator sends new messages although an earlier one of their key was released. With
+/// `eager`, the scripted server does the same.
 #[tokio::test]
 async fn a_new_message_cannot_overtake_released_ones() {
     let server = ScriptedServer::start().await;
@@ -210,7 +212,8 @@ async fn a_new_message_cannot_overtake_released_ones() {
     expect_and_ack(&reader, &["a", "b", "c"]).await;
 }
 
-/// One request extends all buffered messages. The pump extends the message that it is handling.
+/// One request extends the leases of all buffered messages. It omits the message that is being
+/// handled, whose lease the source's caller extends.
 #[tokio::test]
 async fn buffered_messages_are_extended_before_their_leases_end() {
     let (server, reader) = start(|spec| spec.ordered = true).await;

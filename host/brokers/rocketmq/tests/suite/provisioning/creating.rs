@@ -31,6 +31,7 @@ async fn create_makes_topic_and_group_on_every_broker() {
             rocketmq.sink(destination(&name, kind, provision)).await.expect("it fits");
         }
         let limit = rocketmq.validate(&spec(&name, kind, Provision::Assume)).await.expect("facts");
+        // The first delivery, and RocketMQ's default of 16 retries.
         assert_eq!(limit, Some(17));
     }
     rocketmq.close().await;
@@ -54,7 +55,8 @@ async fn create_changes_no_existing_settings() {
     assert_eq!((topic(second, &name).await, group(second, &name).await), (None, None));
     let limit = rocketmq.validate(&config).await.expect("facts");
     assert_eq!(limit, Some(4));
-    // `create` doesn't change a topic that differs either, and doesn't create the group for it.
+    // If the topic differs from the configuration, `create` doesn't change it, and creates no
+    // group.
     let other = SourceSpec { group: unique("other"), kind: Kind::Fifo, ..config };
     let found = differences(&rocketmq, other.clone()).await;
     assert_each(&found, &["broker-0: its message.type is NORMAL, expected FIFO", "group"]);

@@ -31,7 +31,7 @@ async fn validate_reports_missing_resources_and_creates_nothing() {
     rocketmq.close().await;
 }
 
-/// Each difference names the broker and both values.
+/// Each difference names the broker, and the setting that is wrong there.
 #[tokio::test]
 async fn validate_names_every_difference_of_every_broker() {
     let (server, name) = (server().await, unique("differing"));

@@ -48,8 +48,8 @@ async fn assert_replaced_files_are_used(server: &RocketMq, old: &Certificate, ne
     rocketmq.close().await;
 }
 
-/// The client and the servers check each other's certificates. A running client uses replaced
-/// files.
+/// The client and the servers check each other's certificates. If the client's certificate files
+/// are replaced, it uses the new ones without a restart.
 #[tokio::test]
 async fn mutual_tls_verifies_both_sides() {
     let folder = tempfile::tempdir().expect("a folder");

@@ -21,7 +21,7 @@ pub(crate) async fn server() -> MutexGuard<'static, &'static RocketMq> {
     SERVER.get_or_init(start).await.lock().await
 }
 
-/// Has the default timeouts, because some tests measure them.
+/// Settings with the default timeouts, because some tests measure how long a call waits.
 pub(crate) fn settings(namesrv: &str) -> RocketmqSettings {
     RocketmqSettings { timeouts: Timeouts::default(), ..crate::shared::settings(namesrv) }
 }

@@ -1,3 +1,6 @@
+//! Tests receiving while requests or servers fail. A *pop* is RocketMQ's request for messages. To
+//! *settle* a message is to acknowledge it, or to *release* it for a later delivery.
+
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
@@ -98,6 +101,7 @@ async fn c_2_shutdown_abandons_an_unanswered_pop() {
     fixture.ack(&again).await;
 }
 
+/// The client doesn't notice that its connection was closed, so the shutdown must end the pop.
 /// Later calls work, because they use a new connection.
 #[tokio::test]
 async fn shutdown_abandons_a_pop_on_a_closed_connection() {
@@ -174,6 +178,7 @@ async fn a_failed_settlement_is_reported_and_can_be_retried() {
             (code::SYSTEM_BUSY, SettleFailure::Retry),
             (code::SERVICE_NOT_AVAILABLE, SettleFailure::Retry),
             (code::TOPIC_NOT_EXIST, SettleFailure::Gone),
+            // NO_MESSAGE
             (208, SettleFailure::Gone),
             (code::NO_PERMISSION, SettleFailure::Refused),
             (code::MESSAGE_ILLEGAL, SettleFailure::Refused),
@@ -195,11 +200,13 @@ async fn a_refused_pop_is_an_error() {
     let (fixture, proxy) = behind_proxy(Kind::Normal).await;
     for (response, label) in [
         (code::SYSTEM_BUSY, "unavailable"),
+        // POLLING_FULL
         (209, "unavailable"),
         (code::SYSTEM_ERROR, "unavailable"),
         (code::NO_PERMISSION, "denied"),
         (code::TOPIC_NOT_EXIST, "missing"),
         (code::SUBSCRIPTION_GROUP_NOT_EXIST, "missing"),
+        // SUBSCRIPTION_PARSE_FAILED
         (23, "other"),
     ] {
         let _rule = proxy.on(code::POP_MESSAGE).times(1).answer(response, "scripted error");
@@ -239,8 +246,8 @@ async fn messages_and_counts_survive_a_broker_restart() {
         fixture.release(&first, Duration::ZERO).await;
         leased.push(receive_with_lease(fixture.source.as_ref(), 4 * SECOND).await);
     }
-    // The broker saves FIFO counts and offsets ten seconds after its start, and then every five
-    // seconds.
+    // Wait until the counts are on disk. The broker saves FIFO counts and offsets ten seconds after
+    // its start, and then every five seconds.
     tokio::time::sleep(12 * SECOND).await;
     server.kill_broker(0);
     for (fixture, got) in fixtures.iter().zip(&leased) {

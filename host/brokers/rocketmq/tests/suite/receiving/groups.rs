@@ -133,7 +133,7 @@ async fn a_new_group_starts_at_the_latest_message_of_every_queue() {
     }
 }
 
-/// `Aa` and `BB` have the same hash in Java.
+/// The broker filters by the hashes of tags, and `Aa` and `BB` have the same hash in Java.
 #[tokio::test]
 async fn a_tag_with_the_same_hash_is_skipped() {
     for kind in [Kind::Normal, Kind::Fifo] {

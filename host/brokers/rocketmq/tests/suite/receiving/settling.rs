@@ -1,3 +1,5 @@
+//! Tests *settling* messages: acknowledging them, or releasing them for a later delivery.
+
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::ports::{Action, SettleFailure, Settlement};
@@ -67,9 +69,9 @@ async fn a_release_after_the_lease_is_not_sent() {
         fixture.send("body").await;
         let lease = Duration::from_secs(1);
         let stale = receive_with_lease(fixture.source.as_ref(), lease).await;
-        // Wait until the lease has ended for the source too. The source counts a lease from the
-        // response's arrival, and the broker from an earlier time, so a redelivery alone doesn't
-        // prove that.
+        // Wait until the lease has ended for the source too. The source starts the lease when the
+        // response arrives, which is later than the broker does. So the broker can redeliver the
+        // message while the source still thinks that the lease is valid.
         tokio::time::sleep(lease).await;
         let got = fixture.receive_one().await;
         let release = Action::Release(Duration::ZERO);

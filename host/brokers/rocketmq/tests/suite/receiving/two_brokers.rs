@@ -36,7 +36,7 @@ async fn a_topic_on_two_brokers_is_read_from_both() {
     assert_eq!(fixture.source.settle(settlements).await, vec![Ok(()); 20]);
     assert!(fixture.is_empty_for(3 * SECOND).await);
 
-    // Single receives alternate between the brokers.
+    // Receives of one message alternate between the brokers.
     for broker in [0, 1] {
         for number in 0..4 {
             fixture.send_to(broker, &format!("{broker}-{number}")).await;
@@ -55,7 +55,7 @@ async fn a_topic_on_two_brokers_is_read_from_both() {
         fixture.ack(&got).await;
     }
 
-    // One wait notices messages on either broker.
+    // A receive that is already waiting gets a new message from either broker.
     for broker in [0, 1] {
         let waits = fixture.source.receive(request(1, 3 * SECOND, LONG_LEASE));
         let sends = async {

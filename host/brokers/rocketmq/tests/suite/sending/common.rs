@@ -26,7 +26,7 @@ pub(crate) async fn sink(rocketmq: &Rocketmq, name: &str, kind: Kind) -> Arc<dyn
     rocketmq.sink(spec).await.expect("a sink")
 }
 
-/// A sink that wasn't provisioned.
+/// A sink whose topic is neither created nor checked.
 pub(crate) async fn unchecked_sink(rocketmq: &Rocketmq, name: &str, kind: Kind) -> Arc<dyn Sink> {
     let spec = SinkSpec { kind, ..SinkSpec::new(name, Provision::Assume) };
     rocketmq.sink(spec).await.expect("a sink")

@@ -1,3 +1,7 @@
+//! Tests that published messages arrive unchanged, above all dead letters. A *copy* is the dead
+//! letter of a rejected message, its *original*. It adds eight or nine headers with rejection
+//! metadata.
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -42,7 +46,8 @@ async fn another_program_reads_what_is_published() {
     rocketmq.close().await;
 }
 
-/// From an empty body, which RocketMQ doesn't accept, to the largest one that it does.
+/// The sizes range from 0 to RocketMQ's limit. RocketMQ doesn't accept an empty body, so the sink
+/// sends a placeholder for it.
 #[tokio::test]
 async fn bodies_of_every_size_arrive_byte_for_byte() {
     let (server, name) = (server().await, unique("sizes"));

@@ -71,6 +71,7 @@ async fn c_9_a_failed_publish_is_reported_and_not_retried() {
         (code::SERVICE_NOT_AVAILABLE, "unavailable"),
         // The message is stored, but not as safely as configured.
         (code::FLUSH_DISK_TIMEOUT, "not flushed"),
+        // SLAVE_NOT_AVAILABLE
         (11, "not replicated"),
         // A missing permission affects every message. So the topic counts as unavailable, and no
         // message is rejected because of it (P-7).
@@ -110,7 +111,7 @@ async fn c_9_an_answer_that_is_lost_or_late_is_a_failed_publish() {
     let waited = start.elapsed();
     assert!(matches!(error, PublishError::Unavailable(..)) && lost.count() == 1, "{error}");
     assert!(waited >= Duration::from_millis(1_900), "{waited:?}");
-    // The client gets the same timeout as our own timer, so either may report it.
+    // The client library gets the same timeout as our own timer, so either may report it.
     let timeouts = ["no answer within 2s", "response timed out"];
     assert!(timeouts.iter().any(|text| error.to_string().contains(text)), "{error}");
     let got = receive_one(source.as_ref()).await;
@@ -139,6 +140,8 @@ async fn reserved_headers_and_oversized_bodies_are_refused() {
         let text = refused(Outgoing { headers, ..outgoing("body") }).await;
         assert!(text.contains(name), "{text}");
     }
+    // The broker refuses 5 MiB. The sink itself refuses 17 MiB, because the broker would close the
+    // connection for such a frame.
     for megabytes in [5, 17] {
         let body = random_bytes(megabytes * 1024 * 1024).into();
         let text = refused(Outgoing { body, ..Outgoing::default() }).await;

@@ -1,5 +1,5 @@
-//! A Pub/Sub server that follows a script. It counts deliveries as Pub/Sub does: one, plus one for
-//! each release and each lease that ended.
+//! A Pub/Sub server that follows a script. It counts deliveries as Pub/Sub does: a message's count
+//! starts at 1, and rises each time the message is sent again.
 //!
 //! It keeps the order of a key as Pub/Sub does: after it has sent a message again, it sends the
 //! later ones again too. It sends no response to a new stream until it has a message. It ignores
@@ -44,7 +44,8 @@ pub(crate) struct Scripts {
     pub(crate) streams: VecDeque<Script>,
     /// Whether all calls remain unanswered.
     pub(crate) silent: bool,
-    /// A generation number, and how the streams that were opened before that generation must end.
+    /// The last call of `end_streams`: its `generation`, and how streams must end. Each call raises
+    /// `generation`, and ends only the streams that were opened with a lower one.
     pub(crate) ended: Option<(u64, End)>,
     pub(crate) generation: u64,
 }
