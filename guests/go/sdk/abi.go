@@ -67,8 +67,8 @@ var (
 	_ [unsafe.Offsetof(abiRejection{}.description) - 12]struct{}
 )
 
-// startup has the memory for allocations before Go's runtime has started. The adapter that translates Go's WASI 0.1
-// (wasip1) calls to WASI 0.2 makes those.
+// startup has the memory for allocations before Go's runtime has started. They come from the adapter that translates
+// Go's WASI 0.1 (wasip1) calls to WASI 0.2.
 var startup struct {
 	memory [3 * 65536]byte
 	taken  uintptr
@@ -90,8 +90,9 @@ func start() {
 
 // minHeap is the heap size below which we never collect garbage.
 //
-// Automatic collection is off. The collector asks the host for the time, and that would trap (end the instance) while
-// the host is writing a message into our memory. Instead, each call, HTTP request and read starts with release.
+// Automatic collection is off, because it could start in realloc, which the host calls to get memory for a message. The
+// collector asks the host for the time, but any call to the host during realloc traps (ends the instance). Instead, the
+// function `release` collects garbage at the start of each call, HTTP request and read.
 
 const minHeap = 4 << 20
 
@@ -138,8 +139,8 @@ func allocate(align, size uint32) unsafe.Pointer {
 	if size == 0 {
 		return unsafe.Pointer(uintptr(align))
 	}
-	// While another goroutine is collecting garbage, an allocation must help it, and would ask the host for the time.
-	// That traps here. Go doesn't make a pinned goroutine help.
+	// During a garbage collection, Go makes any goroutine that allocates help with it. That asks the host for the time,
+	// which would trap here (see minHeap). So we pin this goroutine, because Go exempts pinned ones.
 	pin()
 	defer unpin()
 
@@ -159,7 +160,7 @@ func pointer(address uint32) unsafe.Pointer { return unsafe.Pointer(uintptr(addr
 
 const maxText = 64 << 10
 
-// textOf converts a string for the host. It shortens it to maxText bytes, and replaces invalid UTF-8.
+// textOf converts a string for the host. It keeps only the first maxText bytes, and replaces invalid UTF-8.
 func textOf(text string) abiText {
 	block := []byte(strings.ToValidUTF8(text[:min(len(text), maxText)], "\uFFFD"))
 	kept = append(kept, block)

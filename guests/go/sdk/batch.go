@@ -12,8 +12,8 @@ import (
 //
 // To give all messages the same outcome, it returns nil or a Deferral. To decide for each message, it returns Results.
 //
-// After any other error, or a panic, the host calls it again with each message alone. That includes a plain Rejection,
-// which rejects a message only if the batch has no other.
+// After any other error, or a panic, the host calls the handler again with each message alone. That also happens if it
+// returns a Rejection directly, and not in Results, unless the batch has only one message.
 type BatchHandler func([]*Message) error
 
 // Results has one entry for each message of a batch, in their order: nil for success, or a Rejection or Deferral. Any

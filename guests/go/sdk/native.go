@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+// This file replaces the host when `go test` runs a handler natively, outside of WebAssembly.
+
 func valueAdvice(name string) string { return "; in tests, set the environment variable " + name }
 
 func finishGoroutines(bool) error { return nil }

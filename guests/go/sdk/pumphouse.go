@@ -92,7 +92,8 @@ func isTooDeep(document []byte) bool {
 	return depth > maxDepth
 }
 
-// Reason decides where a rejected message goes.
+// Reason classifies a rejection. An unacceptable message goes to the subscription's `invalid_message`, if that is set,
+// and any other to `dead_letter`.
 type Reason uint8
 
 // The reasons for a rejection.
@@ -192,8 +193,8 @@ const (
 )
 
 // call runs the handler and turns a panic into an error. Then it waits for the handler's goroutines, and runs the
-// function from AfterCall. Their errors matter only if a message would be acknowledged. The results are valid only if
-// err is nil.
+// function from AfterCall. Errors from those two steps fail the call only if a message would be acknowledged. The
+// results are valid only if err is nil.
 func call(messages []*Message) (results Results, err error) {
 	currentBatch = messages
 	defer func() {

@@ -1,5 +1,6 @@
-// Follows the option `emitDecoratorMetadata` of tsconfig.json, which esbuild ignores. Without that metadata, NestJS
-// would silently skip the validation of a message. So TypeScript itself compiles the files that have decorators.
+// Supports the option `emitDecoratorMetadata` of tsconfig.json, which records the types of decorated members. esbuild
+// ignores that option. Without the metadata, NestJS would silently skip the validation of a message. So TypeScript
+// itself compiles the files that have decorators.
 import { createRequire } from "node:module";
 import path from "node:path";
 

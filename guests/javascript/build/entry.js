@@ -36,9 +36,9 @@ export async function findEntry(project, entry) {
       const registered = chooseRegistered(file, await readOwnCode(project, file), name);
       if (registered) return registered;
     }
-    // We can't always tell whether a file exports a name (see `exportsOf`). If the user gave the name, "maybe" is
-    // enough. Otherwise we prefer a sure export, and accept "maybe" only for Lambda's names. We don't for "handle",
-    // because any CommonJS file that contains this common word would match.
+    // We can't always tell whether a file exports a name (see `exportsOf`). If the user gave the name, a possible
+    // export is enough. Otherwise we prefer a sure export, and accept a possible one only for Lambda's names. "handle"
+    // must be sure, because any CommonJS file that contains this common word counts as possibly exporting it.
     const found = entry
       ? [name].find(mayBeExported)
       : (FUNCTIONS.find(isExported) ?? LAMBDA_FUNCTIONS.find(mayBeExported));
@@ -69,8 +69,8 @@ async function findCloudRunFunction(project, name) {
   const code = await readOwnCode(project, file);
   const registered = chooseRegistered(file, code, name);
   if (registered) return registered;
-  // Fail only if the name can't be right. If the code passes a computed name to `cloudEvent`, only the runtime can
-  // tell.
+  // Fail if the name appears nowhere in the code. But code that passes a computed name to `cloudEvent` may still
+  // register it, so we leave that case to the runtime.
   if (code && !code.includes(name) && !/\bcloudEvent\d*\)?\(\s*[\w`]/.test(code))
     throw new BuildError(`${file} neither registers nor exports "${name}"; ${advice}`);
   return { file, name, signature: "event" };

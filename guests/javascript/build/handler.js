@@ -76,8 +76,9 @@ const listProjectModules = (project, work) => listProjectFiles(project, work).fi
 
 /**
  * Whether every file in a folder may go into the component. For `require("./config/" + name)`, esbuild bundles the
- * whole folder, which must not include an ignored file with passwords. Outside of the project, we have no list of
- * allowed files, so we refuse only hidden files and links.
+ * whole folder, including files that the component must leave out, such as one with passwords. Inside the project, only
+ * the files in own-files.txt are allowed (see ../build.js). Outside of it, we have no such list, so we refuse only
+ * hidden files and links.
  */
 function hasOnlyPublicFiles(project, work, folder) {
   const own = new Set(listProjectFiles(project, work));
@@ -146,7 +147,7 @@ async function bundleWithLoaders(project, work, entry, files, replaced) {
     return await bundle(project, work, entry, { libraries: new Map() }, { files, replaced });
   } catch (error) {
     // `require` can't load a module that awaits at its top level, so esbuild refuses its loader. The generated module
-    // has one line for each file, so the errors' lines tell us which files to leave out.
+    // has one line for each file, so the errors' line numbers tell us which files must do without a loader.
     const lines = error.locations?.filter(({ file }) => file === LOADERS).map(({ line }) => line) ?? [];
     if (lines.length === 0) throw error;
     const others = files.filter((_, index) => !lines.includes(index + 1));
@@ -157,8 +158,8 @@ async function bundleWithLoaders(project, work, entry, files, replaced) {
 /**
  * Works around QuickJS, which reports an error in `const { a } = b` at the line of the previous statement.
  *
- * We put the statement `0;` on the same line. It replaces two spaces of indentation, so that the source map's columns
- * stay right.
+ * We put the statement `0;` before it on the same line, so that the previous statement has the right line number. `0;`
+ * replaces two spaces of indentation, so that the source map's columns stay right.
  */
 function markDestructuring(code, sourceMap) {
   const map = new SourceMap(JSON.parse(sourceMap));
@@ -208,8 +209,8 @@ async function bundle(project, work, { file, name, signature }, imports, loadabl
 }
 
 /**
- * A plugin that generates a module with one line for each file. Each line registers a function that loads the file with
- * ../engine/modules.js.
+ * A plugin that generates a module with one line for each file. Each line gives ../engine/modules.js a loader: a
+ * function that runs the file and returns its exports.
  */
 const projectLoaders = (project, files) => ({
   name: "loaders",
@@ -225,8 +226,8 @@ const projectLoaders = (project, files) => ({
 });
 
 /**
- * A plugin that leaves libraries and Node's modules out of the bundle, because the snapshot has them. It adds the names
- * that it meets to `libraries` and `missing`.
+ * A plugin that leaves libraries and Node's modules out of the bundle, because the snapshot has them. It records each
+ * imported library in `libraries`, and each package of the AWS SDK that isn't installed in `missing`.
  *
  * Each such import leads to a tiny generated module that calls the runtime's `require`, as `__require_external`. The
  * module is in the namespace "external" for `require()`, and in "external-module" for `import`.

@@ -11,7 +11,10 @@ import { BuildError } from "./errors.js";
 /** The folder of build.js. */
 export const BUILDER = fileURLToPath(new URL("..", import.meta.url));
 
-/** How much newer than the last installation a list of packages must be to count as changed. */
+/**
+ * package.json or the lock file counts as changed only if it was modified more than this long after the last
+ * installation.
+ */
 const TOLERANCE_MILLISECONDS = 1000;
 
 const OTHER_MANAGERS = { "yarn.lock": "yarn", "pnpm-lock.yaml": "pnpm", "bun.lock": "bun" };
@@ -115,8 +118,8 @@ export const isMissingDevDependency = (project, specifier) =>
 
 /**
  * Whether to install `devDependencies` from the start. Most are large tools that a build doesn't need, so we usually
- * wait until an import fails. Two kinds cause no failure if they are missing, but change the result: a package that
- * tsconfig.json extends, and the AWS SDK.
+ * wait until an import fails. That doesn't work for a package that tsconfig.json extends, or for the AWS SDK. Without
+ * those, the build would succeed, but with a different result.
  */
 function needsDevDependencies(project, names) {
   const bases = /"extends"\s*:\s*("[^"]*"|\[[^\]]*\])/.exec(readTsconfig(project))?.[1] ?? "";
@@ -180,7 +183,8 @@ export function lockFiles(project) {
 export const providedModules = (work) => path.join(work, "provided", "node_modules");
 
 /**
- * Removes what a failed `installProvided` has left. Otherwise the next build would take those packages for complete.
+ * Removes the packages of a failed `installProvided`. Otherwise the next build would use them, although they may be
+ * incomplete.
  */
 export function removeIncompleteProvided(work) {
   const folder = path.dirname(providedModules(work));

@@ -121,8 +121,9 @@ function copyLocales(source, name, locales, write) {
   const existing = indexLocales(files.map((file) => path.basename(file, ".js")));
   write(`${name}/locales.json`, JSON.stringify(existing));
 
-  // Include the plural rules of all languages, which are small. Translation libraries take the language from a message,
-  // where the build can't see it, and they hide the error if its rules are missing.
+  // Include the plural rules of all languages, which are small. With a translation library, the language often comes
+  // from the handler's input, so the build can't know it. And if that language's rules are missing, the library hides
+  // the error.
   const wanted =
     name === "PluralRules" ? Object.values(existing) : locales.map((locale) => findLocale(existing, locale));
   for (const locale of new Set(wanted.filter(Boolean))) {
@@ -133,7 +134,10 @@ function copyLocales(source, name, locales, write) {
   }
 }
 
-/** Returns the name of each locale's data, by the locale in lowercase. "zh-TW" stands for "zh-Hant-TW", for example. */
+/**
+ * Returns an object that maps each locale, in lowercase, to the name of its data. It also has the forms without a
+ * script, such as "zh-tw" for "zh-Hant-TW".
+ */
 function indexLocales(names) {
   const locales = Object.fromEntries(names.map((name) => [name.toLowerCase(), name]));
   for (const name of names.filter((name) => /^\w+-[A-Z][a-z]{3}\b/.test(name))) {

@@ -61,19 +61,20 @@ function listPackages(project, { outputs }, files) {
  * Collects what a computed name may lead to in `node_modules`.
  *
  * We can't know that name, and can't bundle all packages. So code that loads by computed names gets the dependencies
- * that its strings mention. For example, the package config mentions "js-yaml", and gets it if the project lists it.
+ * that its strings mention. For example, the package `config` contains the string "js-yaml". So we bundle js-yaml if
+ * the project lists it as a dependency.
  */
 export class LoadablePackages {
   #project;
   #options;
   /**
-   * `{ folder, name, file }` for each module that needs a loader. The project or package in `folder` uses `name`, which
-   * resolves to `file`.
+   * `{ folder, name, file }` for each module that needs a loader, which is a function in the bundle that runs it. The
+   * project or package in `folder` uses `name`, which resolves to `file`.
    */
   #modules;
   /**
-   * Like `#modules`, but for names that need no loader: packages' own imports, which are bundled anyway, and data
-   * files.
+   * `{ folder, name, file }` for each name that must resolve, but needs no extra loader. These are packages' own
+   * imports, which are bundled anyway, and data files.
    */
   #aliases = [];
   /** The folders of the packages that load by computed names. */
@@ -178,8 +179,9 @@ export class LoadablePackages {
   }
 
   /**
-   * Copies packages' files into the component. Loading and mentioned packages get their data and their unbundled code.
-   * Packages with a `locating` file get only their data. Returns the paths of the originals.
+   * Copies packages' files into the component. For the packages in `#loading` and `#mentioned`, we copy data files and
+   * the code that isn't bundled. For other packages with a `locating` file, we copy only data files. Returns the paths
+   * of the originals.
    */
   async copyFiles(work, metafile, locating) {
     const target = path.join(work, "files", PACKAGES_FOLDER);

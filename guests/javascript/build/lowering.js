@@ -1,7 +1,7 @@
 // Lowering is esbuild's word for rewriting syntax into older syntax. We lower everything that creates native promises.
 //
-// QuickJS never runs their callbacks during a call from the host, so a handler would stop at its first `await`.
-// Instead, each `async` function becomes a generator, which uses the class in engine/promise.js.
+// Our engine, QuickJS, never runs the callbacks of native promises during a call from the host, so a handler would stop
+// at its first `await`. Instead, each `async` function becomes a generator, which uses the class in engine/promise.js.
 // engine/async-generator.js and engine/async-functions.js complete the imitation. If the engine ever runs its own
 // promises, those three files and most of this one can go.
 import { parseExpressionAt } from "acorn";
@@ -16,9 +16,10 @@ export const LOWERING = {
 };
 
 /**
- * Libraries reach hidden classes through `Object.getPrototypeOf(async function* () {})` and the like. esbuild lowers
- * that argument to a plain function, so they would get the wrong prototype. This matches the lowered argument, and
- * `finishLowering` restores the original. That is safe, because nothing calls this empty function.
+ * Some built-in classes, such as `AsyncGeneratorFunction`, have no global name. Libraries reach them through
+ * `Object.getPrototypeOf(async function* () {})` and the like. esbuild lowers that argument to a plain function, so
+ * they would get the wrong prototype. This matches the lowered argument, and `finishLowering` restores the original.
+ * That is safe, because nothing calls this empty function.
  */
 const EMPTY_ASYNC_FUNCTION = new RegExp(
   String.raw`(?<=[gG]etPrototypeOf\( \(? )(?:function \( \) \{ return CALL ;? \}|\( \) => CALL)`
@@ -38,7 +39,7 @@ const FIRST_MODULE = /__(?:commonJS|esm|define_handler)\(|$/;
  * cycles for the garbage collector.
  *
  * platform/globals.js defines these `__` functions as globals. In the runtime's own bundle, the helpers are defined
- * before that file runs, so they must look up the global at each call.
+ * before that file runs, when the globals don't exist yet. So there, a helper must look up its global at each call.
  */
 const HELPERS = {
   __async: "globalThis.__run_async ?? ((a, b, c) => __run_async(a, b, c))",

@@ -40,7 +40,8 @@ export function checkPatches(project, metafile, libraries, misses) {
 /** Returns `{ name, folder, files }` for each installed copy of a package that has code in the bundle. */
 function listPackages(project, { outputs }) {
   const copies = new Map();
-  // Unlike the metafile's own `inputs`, these don't count a file that tree shaking has removed.
+  // We read the outputs' `inputs`, because the metafile's top-level `inputs` also lists files that tree shaking has
+  // removed.
   for (const [input, { bytesInOutput }] of Object.values(outputs).flatMap(({ inputs }) => Object.entries(inputs))) {
     const file = path.resolve(project, input);
     const [, folder, name] = /^(.*\/node_modules\/((?:@[^/]+\/)?[^/]+))\//.exec(file) ?? [];
@@ -78,8 +79,8 @@ function findProblem(library, { name, version, folder, files }, misses) {
 }
 
 /**
- * Whether the package `name` must have a file that the patch matches. That holds for all of a library's tested
- * packages, unless the patch's `file` pattern names only some of them.
+ * Whether the package `name` must have a file that the patch matches. If the patch's `file` pattern names some of the
+ * packages in `library.tested`, only those must. Otherwise all of them must.
  */
 function needsFile(library, patch, name) {
   const pattern = patch.file.source.replaceAll("\\", "");

@@ -57,8 +57,9 @@ export function compile(file, contents, options) {
  * - `locating` has the files that ask where they or other modules are, so they may read the files next to them.
  * - `loading` has those that load modules by computed names.
  *
- * `change(code, file)` may return other code for a file. Patches use it, because esbuild lets only one plugin load each
- * file. `mayBundle` says whether esbuild may bundle all files of a folder.
+ * `change(code, file)` may return other code for a file. Our patches for libraries are applied through it. They can't
+ * have a separate plugin, because esbuild lets only one plugin load each file. `mayBundle` says whether esbuild may
+ * bundle all files of a folder.
  */
 export function createScopes(project, change, mayBundle = () => true) {
   const [locating, loading] = [new Set(), new Set()];

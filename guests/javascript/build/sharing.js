@@ -7,8 +7,8 @@
 // - New objects would fill the holes that freed objects have left in the snapshot. So we mark the holes as used, both
 //   in the engine's arenas and in the C library's heap, from which the arenas are allocated.
 //
-// The collector also waits until the heap has grown by half. With a large snapshot, each instance would pile up
-// megabytes of garbage. So we leave the snapshot out of that calculation.
+// The collector also runs only after the heap has grown by half. With a snapshot of 20 MiB, each instance would first
+// pile up 10 MiB of garbage. So we make it count only the part of the heap that the instance has added.
 //
 // The engine has no functions for this, so we edit its memory and its code. The names are those of quickjs.c in
 // quickjs-ng 0.16.2, which componentize-qjs 0.5.0 contains. Compare them with that file when you update the package.
@@ -86,8 +86,9 @@ function findRuntime(memory) {
  * New objects stay safe. The collector treats a reference from an unlisted object like one from the stack, so it keeps
  * every new object that an old one refers to.
  *
- * But the collector assumes that an object is on its list if all references to it come from listed objects. So each old
- * object gets an extra reference, which nothing ever releases. The object can still change, but is never freed.
+ * But if all references to an old object came from listed objects, the collector would assume that the old object is on
+ * its list too. To prevent that, each old object gets an extra reference, which nothing ever releases. The object can
+ * still change, but is never freed.
  */
 function freezeObjects(memory, runtime) {
   for (const object of takeAll(memory, runtime + RUNTIME.gcObjectList)) {
@@ -184,8 +185,8 @@ function takeAll(memory, list) {
  * After a collection, `js_trigger_gc` sets the threshold to `size + size / 2`. We replace the second term with
  * `max((size - snapshotSize) / 2, MIN_GROWTH)`.
  *
- * We can't just subtract the snapshot from `malloc_size`. An instance may free old strings and arrays, and the engine
- * aborts if that number would become negative.
+ * We can't just subtract the snapshot's size from `malloc_size`, the engine's count of allocated bytes. An instance may
+ * free the snapshot's strings and arrays, which could make the count negative, and the engine would then abort.
  */
 function replaceThreshold(component, snapshotSize) {
   const constant = (value) => [0x41, ...signed(value)];

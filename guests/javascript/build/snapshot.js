@@ -40,8 +40,8 @@ export const lastCall = { run: runLastCall };
 __cqjs.runGc();`;
 
 /**
- * Builds the snapshot, unless it is up to date. `handler` is the result of `bundleHandler`. In the result, `isLoading`
- * says whether a library loads modules by computed names, and `intlUse` how the libraries use `Intl`.
+ * Builds the snapshot, unless it is up to date. `handler` is the result of `bundleHandler`. Returns
+ * `{ isLoading, intlUse }`: whether a library loads modules by computed names, and how the libraries use `Intl`.
  */
 export async function updateSnapshot(project, work, handler) {
   const wanted = [listImports(handler.requests), handler.names, listDependencies(project)];
@@ -126,8 +126,8 @@ async function bundleRuntime() {
 }
 
 /**
- * A plugin for the packages that the runtime uses. They were made for browsers, and would bring a second `process`,
- * `AbortController` and parser for queries. They get ours instead.
+ * A plugin for the packages that the runtime uses. They were made for browsers, and would bring their own `process`,
+ * `AbortController` and query string parser. They get the runtime's instead.
  */
 const ownModules = {
   name: "own modules",

@@ -1,8 +1,8 @@
 // Lets esbuild find the imports of a library in the format UMD.
 //
 // Such a file passes `require` to a function that has all its code: `define(function (require) { … })`. esbuild doesn't
-// follow calls of a parameter, so the library would fail to load. Once the parameter has another name, those calls
-// reach the real `require`.
+// follow calls of a parameter, so the library would fail to load. We rename the parameter, so that those calls reach
+// the real `require`.
 
 const PASSES_REQUIRE = /\bfactory\(require[,)]/;
 

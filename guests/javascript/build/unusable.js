@@ -3,7 +3,8 @@
 // - A library may name a package that isn't installed, for a feature that the handler never uses.
 // - A guarded import, such as one in a `try`, must throw if its module can't work, so that the code takes its fallback.
 //
-// ../platform/node/unsupported.js handles the remaining case: a library imports one of Node's modules without a guard.
+// ../platform/node/unsupported.js handles the remaining case: a library imports one of Node's unsupported modules
+// without a guard.
 import fs from "node:fs";
 
 import { build } from "esbuild";
@@ -62,7 +63,8 @@ export const failingImports = (missing = new Map()) => ({
  * Whether the importing file is prepared for a failure, as in `try { require("vm") } catch { … }`.
  *
  * esbuild doesn't tell that to a plugin. But of the imports that it can't resolve, it reports only the unguarded ones.
- * So we bundle the file's text without a folder, where no import resolves.
+ * So we bundle the file's text without saying which folder it is in. Then no import resolves, and the guarded ones are
+ * those without an error.
  */
 export async function isGuarded({ path: name, importer, kind }) {
   if (kind === "import-statement") return false;

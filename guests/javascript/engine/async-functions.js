@@ -1,10 +1,12 @@
 // The build turns `async` functions into plain ones (see ../build/lowering.js). This file hides that from code that
-// asks for a function's kind, and refuses the `async` functions that the build never saw.
+// asks for a function's kind, and refuses `async` functions from `eval` or `new Function`, which the build can't
+// rewrite.
 //
 // For example, the package `async` checks a function's kind to decide whether to pass a callback or to await the
 // result.
 
-// The build doesn't rewrite code in a string, so these are the engine's prototypes of such functions.
+// The build doesn't rewrite code in a string, so `eval` gives us the engine's own prototypes of async functions and
+// async generators.
 const NATIVE_ASYNC_FUNCTION = Object.getPrototypeOf((0, eval)("(async function () {})"));
 export const NATIVE_ASYNC_GENERATOR = Object.getPrototypeOf((0, eval)("(async function* () {})"));
 

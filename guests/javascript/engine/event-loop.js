@@ -18,7 +18,8 @@ const watchers = new Map();
 /**
  * A pollable that becomes ready at the time `alarmDue`, so that a poll ends when a timer is due. We keep it after its
  * timer is cleared, even for later messages. Most timers are timeouts that never fire, and each is due later than the
- * previous one. So one early alarm serves many of them.
+ * previous one. An alarm that is too early only makes the loop check again. So one alarm serves many timers, which
+ * saves calls of the host.
  */
 let alarm;
 let alarmDue = Infinity;
@@ -43,8 +44,8 @@ export let sockets;
 export const setSockets = (value) => void (sockets = value);
 
 /**
- * Calls back once, when the pollable is ready. `canBlock` says that the callback may be called earlier, and then blocks
- * by itself. We do that if there is nothing else to wait for, because it saves a call of the host.
+ * Calls back once, when the pollable is ready. `canBlock` says that the callback can do the waiting itself. If there is
+ * nothing else to wait for, we then call it immediately, which saves a call of the host.
  */
 export const watch = (pollable, callback, canBlock) => void watchers.set(pollable, { callback, canBlock });
 
@@ -56,8 +57,8 @@ export function dropPollable(pollable) {
 const hasRequests = () => requests.size > 0 && requests.values().some((request) => request.isUnderWay);
 
 /**
- * Whether the message has nothing left to wait for. While a socket is open, its timers don't count, because they may be
- * a client's endless heartbeats.
+ * Whether the message has nothing left to wait for. While a socket is open, the message's timers don't count, because
+ * they may be a client's endless heartbeats.
  */
 export const isIdle = () => !hasRequests() && (!hasOwnTimers() || sockets?.hasOpen() === true);
 
@@ -135,7 +136,7 @@ function runCallback(callback) {
 function waitWithTimer(timer, mayFire) {
   if (sockets) {
     // Clients write each command in a `setImmediate`, and a poll before each would be slow. So we poll only before
-    // every second one, which is enough to receive input.
+    // every other `setImmediate` callback, which is enough to receive input.
     hasSkippedPoll = timer.delay === 0 && !hasSkippedPoll;
     if (hasSkippedPoll) return fire(timer);
   }

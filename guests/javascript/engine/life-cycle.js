@@ -5,7 +5,7 @@
 // The rules are the same for all kinds of functions, and for Python and Go. ADR 118 has the reasons.
 //
 // 1. A call starts with the background work that has become due.
-// 2. After the handler's answer, it finishes the work that is under way. It doesn't wait for timers.
+// 2. After the handler's answer, the call finishes the work that is under way. It doesn't wait for timers.
 // 3. The last call waits for the timers that are due soon, and runs the exit hooks.
 import lambda from "pumphouse:aws/lambda@1.0.0";
 import host from "pumphouse:background/work@1.0.0";
@@ -18,7 +18,8 @@ import { hasShortTimers, isShort, lastTimerId, now, ownTimers, setTimeout, timer
 /** Limits `runShortTimers`, because each timer may start another. */
 const MAX_SHORT_TIMER_ROUNDS = 1000;
 /**
- * A lower limit for background work, where a chain of timers may be an endless loop that would slow down every call.
+ * `runShortTimers` stops sooner for the timers of background work. A chain of those may be an endless loop, which would
+ * slow down every call.
  */
 const MAX_BACKGROUND_ROUNDS = 3;
 /** How long a call waits for requests that an ack doesn't depend on. */
@@ -160,7 +161,8 @@ function waitForOtherRequests(end) {
 
 function cutOffRequests() {
   for (const request of requests) {
-    // Report only background requests. The message's own can only be open if it wasn't acknowledged.
+    // Report only background requests. The message's own requests can still be open only if the message wasn't
+    // acknowledged, so their loss needs no report.
     if (request.isUnderWay && !request.isOwn) {
       host.reportFailure(`a request to ${request.server} was cut off, because no call could wait that long for it`);
       if (request.method === "GET" && !isLongPoll(request)) {
@@ -195,8 +197,9 @@ function reportNextDue() {
 }
 
 /**
- * The first part of the last call: waits for the timers that are due within this many milliseconds. A timer with
- * `unref()` gets one turn, so that it can flush a buffer, but can't keep the instance running.
+ * The first part of the last call: waits for the timers that are due within this many milliseconds. We wait for a timer
+ * with `unref()` only if it is already pending, and only until it has fired once. So it can flush a buffer, but can't
+ * keep the instance running.
  */
 export function finishTimers(milliseconds) {
   isLastCall = true;
@@ -209,7 +212,8 @@ export function finishTimers(milliseconds) {
 
 /**
  * The second part of the last call: runs exit listeners through `emit`, which returns whether there were any. Then it
- * waits for the work that they start, or that they ask to shut down.
+ * waits for pending requests and one-time timers, because a listener may have started work, or told a running task to
+ * finish.
  */
 export function runExitHook(emit) {
   enterMessage();

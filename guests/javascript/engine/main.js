@@ -118,8 +118,9 @@ function handle(fields) {
 }
 
 /**
- * The host calls this for a batch of messages. Every error fails the call, even a rejection, because we can't tell
- * which message it is about. After `checkLoad`, the host sends an empty batch to ask whether the handler takes batches.
+ * The host calls this for a batch of messages. Every thrown error fails the call, even `Unacceptable` or
+ * `DeliveryError`, because we can't tell which message it should reject. After `checkLoad`, the host sends an empty
+ * batch to ask whether the handler takes batches.
  */
 export function handleBatch(allFields) {
   if (allFields.length === 0) {
@@ -169,7 +170,7 @@ function finishCall() {
 
 /**
  * Runs the background work that has become due since the last call. An uncaught error in a socket's callbacks fails the
- * call, but must not reject the new message.
+ * call. Even if it is an `Unacceptable`, it must not reject the new message, which the handler hasn't seen yet.
  */
 function catchUp() {
   try {
@@ -213,8 +214,8 @@ export function runLastCall(timeLimit) {
 }
 
 /**
- * Turns the two errors that reject a message into a plain `Error`. Use it for code that runs before the handler has
- * seen the message.
+ * Turns `Unacceptable` and `DeliveryError`, which would reject the message, into a plain `Error`. Use it for code that
+ * runs before the handler has seen the message.
  */
 function toFailure(error) {
   const isRejection = error instanceof Unacceptable || error instanceof DeliveryError;

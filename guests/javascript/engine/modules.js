@@ -29,7 +29,7 @@ class Module {
 
   constructor(filename) {
     this.id = this.filename = filename;
-    // Without a parent, many modules believe that they are the main program.
+    // Many modules act as the main program if `module.parent` isn't set.
     this.parent = running;
   }
 
@@ -138,8 +138,8 @@ function findInPackages(name, importer) {
 
   for (let folder = folderOf(importer); ; folder = folderOf(folder)) {
     const path = paths().resolve(folder, "node_modules", name);
-    // Search only the packages in the index. Libraries often look for optional packages while they load, and a library
-    // that reads a file then can't be preloaded by the build (see libraries.js).
+    // Search only the packages in the index. Libraries often look for optional packages while they load, and a search
+    // reads files. If a library reads files while it loads, the build can't load it ahead of time (see libraries.js).
     const file = index.packages.includes(packageOf(path)) && findFile(path);
     if (file || folder === "/") return file;
   }
@@ -155,7 +155,7 @@ function resolve(specifier, importer, errorCode = "MODULE_NOT_FOUND") {
   if (file) return file;
 
   // The project lists this package, so Node would find it. Many callers catch the error and go on without the package,
-  // so we also log the error.
+  // so we log the error before we throw it.
   if (index.dependencies.includes(name)) {
     const error = new Error(`the build didn't bundle ${name}; add \`import "${name}"\` to the handler`);
     console.warn(error.message);

@@ -41,7 +41,7 @@ export const trackPromises = (condition) => void (shouldTrack = condition);
 
 /**
  * `{ promise, hasTimeLimit }` while the executor of a promise in `unsettled` runs. Each task that starts to wait during
- * that time stores this record as its `executor`.
+ * that time stores this record as its `executor`. commands.js reads it to recognize a wait that has timed out.
  */
 let currentExecutor;
 
@@ -216,8 +216,9 @@ const ownThen = Promise.prototype.then;
 export const fail = (promise, error) => settle(promise, REJECTED, error);
 
 /**
- * Rejects a promise in the scope that created it, so that an unhandled rejection counts against the right message. A
- * client that messages share rejects all their commands from the client's own scope.
+ * Rejects a promise in the scope that created it, so that an unhandled rejection is blamed on the right message. The
+ * current scope may be the wrong one: a database client that several messages share calls `reject` for all their
+ * commands in its own scope.
  */
 function failFor(creator, promise, error) {
   const outer = scope.current;

@@ -15,8 +15,8 @@ export const snapshot = {
 };
 
 /**
- * Call this before using the host, the time or random numbers. During the build, it stops the library that is loading,
- * so that each instance loads it instead.
+ * Call this before using the host, the time or random numbers. During the build, it throws to stop the library that is
+ * loading. Each instance then loads that library itself.
  */
 export function throwIfBuilding() {
   if (!snapshot.isBuilding) return;

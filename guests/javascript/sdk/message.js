@@ -18,8 +18,8 @@ export class Message {
     this.orderingKey = fields.orderingKey;
     this.publishedAt = fields.publishedAt == null ? null : Number(fields.publishedAt);
     // This copies the bytes on purpose. The garbage collector starts when enough memory was allocated, but doesn't
-    // count bytes that the host has written. It does count a copy. Without one, old bodies could fill the memory before
-    // any collection.
+    // count bytes that the host has written. It does count a copy. Without the copy, old bodies could fill the memory
+    // before any collection.
     this.body = new Body(fields.body);
   }
 

@@ -15,7 +15,8 @@ declare module "pumphouse" {
   /** Try again later: after this many milliseconds, or after the subscription's `retry` delay. */
   export function defer(milliseconds?: number | null): Outcome;
   /**
-   * Give up on the message. Unlike `Unacceptable` and `DeliveryError`, this has only a description, and no `reason`.
+   * Give up on the message. The outcome's `reason` is "none". To classify the rejection, throw `Unacceptable` or
+   * `DeliveryError` instead.
    */
   export function reject(description: string): Outcome;
 

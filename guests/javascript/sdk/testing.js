@@ -6,11 +6,11 @@ import { text } from "node:stream/consumers";
 /**
  * Runs `pumphouse invoke` with a message such as `{ body: "hello" }`, and with further options of that command.
  *
- * Returns the answer: `outcome`, and `after_ms` or `reason` and `description`. It has `hold_ms` if the
- * handler called `hold`. Throws if the handler fails.
+ * Returns the answer, with its `outcome`. A deferral may have `after_ms`, and a rejection has `reason` and
+ * `description`. The answer has `hold_ms` if the handler called `hold`. Throws if the handler fails.
  *
- * `published` lists the messages that would leave, each with `destination`, `body` and `headers`. Nothing is sent.
- * A handler with SQL needs the options `["--database", URL]`, and its changes are rolled back.
+ * `published` lists the messages that the handler would publish, each with `destination`, `body` and `headers`. Nothing
+ * is sent. A handler with SQL needs the options `["--database", URL]`, and its changes are rolled back.
  */
 export async function invoke(component, message, options = []) {
   const child = spawn("pumphouse", ["invoke", component, "-", "--json", ...options], {

@@ -39,8 +39,8 @@ export function callHandleBatch(handler, allFields, wait) {
 }
 
 /**
- * Repeats one outcome for `count` messages. A single rejection is usually meant for only one of them, so we throw
- * instead. The host then tries each message alone.
+ * Repeats one outcome for `count` messages. But one `reject()` for several messages is usually meant for only one of
+ * them, so in that case we throw. The host then tries each message alone.
  */
 export function forAll(outcome, count) {
   if (outcome.tag === "reject" && count > 1)

@@ -24,7 +24,8 @@ export function callLambda(handler, wait) {
   let answer, failure, onAnswer;
   function callback(error, value) {
     answer ??= { value };
-    // Lambda ignores an error that follows the first answer. We don't, because the ack could lose the message.
+    // Lambda ignores an error that follows the first answer. We don't, because an ack would remove a message whose
+    // handling has failed.
     failure ??= error;
     onAnswer?.();
   }
@@ -52,7 +53,7 @@ export function callLambda(handler, wait) {
   }
 
   if (isPromise && !hasAgent) {
-    // If an async function has also called back, that came first and counts.
+    // If an async function has also called its callback, that answer came first, so it wins over the promise's value.
     const value = wait(returned);
     answer ??= { value };
   } else {
@@ -62,7 +63,8 @@ export function callLambda(handler, wait) {
       if (!answer) return hasRunOutOfWork();
       return failure != null || !context.callbackWaitsForEmptyEventLoop || isIdle();
     });
-    // Lambda ignores what a plain function returns, but it may be a report of failures.
+    // Lambda ignores what a plain function returns, but we use it, because it may list failed records in
+    // `batchItemFailures`.
     answer ??= { value: returned };
   }
 
@@ -98,7 +100,8 @@ export function throwIfGenerator(value) {
 function toOutcome(value) {
   if (isOwnOutcome(value)) return value;
   throwIfGenerator(value);
-  // The event has one record, so an entry either names it or is malformed. Lambda retries in both cases.
+  // The event has one record, so any entry in `batchItemFailures` either names it or is malformed. Lambda retries in
+  // both cases, so we needn't compare ids.
   if (readFailures(value).length === 0) return ack();
 
   // If a middleware has caught an error (see libraries/middy), we throw it. A deferral would retry the message too, but
@@ -109,8 +112,8 @@ function toOutcome(value) {
 }
 
 /**
- * Returns an outcome for each of several records, whose ids are given. After a malformed report, Lambda retries all
- * records, so we throw.
+ * Returns an outcome for each of several records, whose ids are given. If `batchItemFailures` is malformed, Lambda
+ * retries all records. We throw in that case, so that none is acknowledged.
  */
 function toOutcomes(value, ids) {
   if (isOwnOutcome(value)) return forAll(value, ids.length);

@@ -40,8 +40,9 @@ func readInput() {
 // readAhead buffers the input that has arrived, to find out whether the server has closed the connection. The end of
 // the input may be behind other bytes, such as a last error message or a TLS alert.
 //
-// On other systems, connection pools detect a closed socket by peeking at it, but they can't on WASI. So we make the
-// next write fail without sending anything, which tells them that a retry is safe.
+// On other systems, connection pools detect a closed socket by peeking at it, but they can't on WASI. So if the server
+// has closed the connection, we make the next write fail without sending anything. That tells the pool that it can
+// safely retry on another connection.
 func (fd *fakeNetFD) readAhead() {
 	fd.mutex.Lock()
 	defer fd.mutex.Unlock()

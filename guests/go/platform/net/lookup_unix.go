@@ -1,5 +1,6 @@
-// This file replaces Go's DNS resolver. Grants allow servers by name, so the Pumphouse host must get the name, and
-// resolves it itself. A lookup therefore returns a placeholder address, which we turn back into the name when dialing.
+// This file replaces Go's DNS resolver. A handler's grants list the allowed servers by name. So the Pumphouse host must
+// get the name when a socket connects, and resolves it itself. A lookup therefore returns a placeholder address, which
+// we turn back into the name when dialing.
 
 package net
 
@@ -48,8 +49,8 @@ func hostOfIP(ip IP) string {
 	return ipEmptyString(ip)
 }
 
-// lookupHost returns the name itself, which is possible because its results are strings. A placeholder would work too,
-// but would appear in the errors of clients such as pgx.
+// lookupHost returns the name in place of an address. Unlike lookupIP, it can, because it returns strings. A
+// placeholder would work too, but would appear in the errors of clients such as pgx.
 func (*Resolver) lookupHost(_ context.Context, name string) ([]string, error) {
 	if !isDomainName(name) {
 		return nil, newDNSError(errNoSuchHost, name, "")

@@ -17,10 +17,10 @@ import (
 )
 
 // operationsPerYield is the number of reads or writes after which a goroutine yields. Nothing preempts goroutines on
-// WASI, so one whose server is always ready would otherwise keep timers from firing.
+// WASI, so a goroutine whose server is always ready would otherwise never block, and no timer could fire.
 const operationsPerYield = 16
 
-// fakeNetFD is a TCP connection. The rest of the package expects this name.
+// fakeNetFD is a TCP connection. Despite the "fake", it is a real one: the rest of Go's package net expects this name.
 type fakeNetFD struct {
 	unsupportedOperations
 	input, output direction
@@ -229,7 +229,8 @@ func (fd *fakeNetFD) closeRead() error {
 
 	fd.readErr = io.EOF
 	host.Wake(fd.input.pollable)
-	// Otherwise readAhead would find io.EOF in the next call, and conclude that the server has closed the connection.
+	// Stop checking this connection at the start of each call. Otherwise readAhead would find our io.EOF, and conclude
+	// that the server has closed the connection.
 	unregisterConnection(fd)
 	return nil
 }

@@ -37,9 +37,9 @@ type conn struct {
 
 func (c *conn) Close() error { return nil }
 
-// Ping always succeeds, without asking the server. During a call, the host always has a connection. But programs and
-// GORM also ping in init. The host runs init without a connection when it checks a new version, so a real ping would
-// fail that check.
+// Ping always succeeds, without asking the server. During a call, a ping is needless, because the host always has a
+// connection. Programs and GORM also ping in init. There a real ping would make deploys fail, because the host checks a
+// new version by running init without a connection.
 func (c *conn) Ping(context.Context) error { return nil }
 
 // CheckNamedValue accepts everything, because encode knows more types than database/sql.

@@ -28,8 +28,8 @@ func (s *session) run(c *conn, text string, parameters []pumphouse.RawParameter)
 	defer s.lock.Unlock()
 
 	isOpen := pumphouse.RawTransactionStatus() != pumphouse.RawIdle
-	// A sql.Tx can outlive its call, whose end has ended the real transaction. Refuse its later statements, or the
-	// server would commit them one by one.
+	// The real transaction ends with the call, but the program may keep its sql.Tx. Refuse that Tx's later statements,
+	// or the server would commit them one by one.
 	if c.hasTx && (!isOpen || s.last != c) {
 		return nil, sql.ErrTxDone
 	}

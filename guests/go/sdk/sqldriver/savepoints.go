@@ -69,8 +69,8 @@ func (t *transaction) run(c *conn, text string, parameters []pumphouse.RawParame
 				t.open[at].hasChanges = true
 			}
 		}
-		// Without a transaction, the program expects this statement to be committed already. Tell the host, so that it
-		// warns if it rolls the call back.
+		// The program ran this statement outside of its own transactions, so it believes that the change is committed.
+		// In fact the host commits only on ack. Tell the host, so that it warns if it rolls the call back.
 		if t.find(c) < 0 {
 			pumphouse.RawReportCommit()
 		}
@@ -102,8 +102,8 @@ func (t *transaction) commit(c *conn) error {
 		return sql.ErrTxDone
 	}
 
-	// Release only the newest savepoint. Releasing an older one would release the newer ones too, and leaving it on the
-	// server does no harm.
+	// Release only the newest savepoint. Releasing an older one would release the newer ones too. So an older one stays
+	// on the server, which does no harm.
 	if at == len(t.open)-1 {
 		if _, err := pumphouse.RawQuery("RELEASE SAVEPOINT " + t.open[at].name); err != nil {
 			return errors.Join(err, t.undo(at))

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// maxFrames limits a panic's stack trace. The host looks for the panic's message only in the last lines of output, and
-// a long trace would push it out.
+// maxFrames limits a panic's stack trace. The host looks for the panic's message only in the last lines of output. A
+// long trace after the message would push it out of those lines.
 const maxFrames = 6
 
 // ItemFailures has the ids of the records that the function wants retried. A malformed entry has an empty id.
@@ -22,8 +22,9 @@ func (ItemFailures) Error() string { return "the function reported batch item fa
 // ToResults takes the ids of all records, and returns `deferral` for each record that has failed, and nil for the
 // others.
 //
-// After a malformed report, Lambda retries all records. So we defer a single record whatever id the report has. For
-// several records we return an error, after which the host tries each alone.
+// If the function reports an id that no record has, Lambda retries all records. So if there is only one record, we
+// defer it without comparing ids. If there are several, an unknown id gives an error, after which the host tries each
+// record alone.
 func (failures ItemFailures) ToResults(ids []string, deferral error) ([]error, error) {
 	if len(ids) == 1 {
 		return []error{deferral}, nil

@@ -1,5 +1,6 @@
-// bignumber.js draws a random number while it loads. The build can't preload a library that does so, and Google's
-// clients depend on this one. Without the patch, every instance would have to load those clients itself.
+// bignumber.js draws a random number while it loads. The build loads libraries ahead of time, but can't do so for one
+// that uses random numbers. Google's clients depend on bignumber.js, so without the patch every instance would have to
+// load those clients itself.
 import { GOOGLE_PACKAGE } from "../google-gax/plugins.js";
 
 export default {

@@ -1,5 +1,6 @@
-// The package debug lists all environment variables while it loads. The build can't preload a library that does so, nor
-// the libraries that use it. So we make it check only the four variables that it needs.
+// The package debug lists all environment variables while it loads. That would keep the build from loading it ahead of
+// time, along with every library that uses it, and instances would start more slowly. So we make it check only the four
+// variables that it needs.
 export default {
   tested: { debug: "4.4.3" },
   patches: [

@@ -4,7 +4,7 @@ export default {
   tested: { "google-auth-library": "11.4.1" },
   patches: [
     // Without `grants.google_service_account`, the library would try to start gcloud, and then wait seconds for the
-    // metadata server.
+    // metadata server, to find the project's ID. The next two patches skip those steps.
     { file: AUTH, find: "async getDefaultServiceProjectId() {", replace: "$& return null;", isOptional: true },
     {
       file: AUTH,
@@ -12,7 +12,8 @@ export default {
       replace: "$& if (!(await this._checkIsGCE())) return null;",
       isOptional: true,
     },
-    // The library would inspect the machine to learn whether it has a metadata server.
+    // The library would inspect the machine to learn whether it has a metadata server. We check only the variable that
+    // names one.
     {
       file: AUTH,
       find: "gcpMetadata.getGCPResidency()",

@@ -18,8 +18,8 @@ export function trackPublishes({ prototype }) {
       add.call(this, message, (...result) => {
         publishes.delete(publish);
         // A batch may contain the messages of several callers. So we run the callback in its own caller's scope, which
-        // says which message it works for. It runs in a new tick, because the library would swallow an error that it
-        // throws.
+        // says which message it works for. We call it in a new tick, because the library would otherwise swallow the
+        // callback's errors.
         const batchScope = scope.current;
         scope.current = callerScope;
         process.nextTick(callback, ...result);

@@ -4,8 +4,8 @@ const RUNTIME = '__require_external("pumphouse/google-cloud-pubsub")';
 export default {
   tested: { "@google-cloud/pubsub": "6.5.2" },
   patches: [
-    // Track publishes, because one that the handler didn't await would otherwise be lost. `find` matches up to the end
-    // of the file, so the new code is appended there.
+    // Track publishes, so that the call waits for them before its ack. Otherwise a publish that the handler didn't
+    // await could be lost. `find` matches up to the end of the file, so the new code is appended there.
     {
       file: /\/@google-cloud\/pubsub\/build\/src\/publisher\/message-queues\.js$/,
       find: /\bclass Queue\b[^]*?\n +add\([^]*\bclass OrderedQueue\b[^]*/,

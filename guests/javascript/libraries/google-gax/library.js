@@ -5,7 +5,7 @@ const TRANSPORT = /\/google-gax\/build\/src\/fallback\.js$/;
 
 export default {
   tested: { "google-gax": "6.18.1" },
-  // Version 1 has no REST transport. The next ones, up to 3.4, convert a request's keys to snake case and back.
+  // Version 1 has no REST transport. Later versions before 3.4 convert a request's keys to snake case and back.
   minVersion: { version: "3.4.0", reason: "can rename the keys of your data, such as `user_id` to `userId`" },
   patches: [
     // Add support for emulators. `find` matches up to the end of the file, so the new code is appended there.

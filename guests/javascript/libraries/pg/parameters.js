@@ -5,7 +5,8 @@ import { toBytes } from "../../platform/web/text.js";
 const INFERRED = 0;
 /**
  * The OID of PostgreSQL's type `unknown`, which we use for bytes. The host passes them as a bytea if the server expects
- * one, and otherwise as text. If we always named bytea, a text column would silently store their hexadecimal digits.
+ * one, and otherwise as text. If we always declared the type bytea, a text column would silently store their
+ * hexadecimal digits.
  */
 const UNTYPED_BYTES = 705;
 

@@ -203,8 +203,8 @@ const DEFAULT_MAX_CLIENTS = 10;
 const POOL_HAS_ENDED = "Cannot use a pool after calling end on the pool";
 
 /**
- * A pool whose clients all share the call's one connection, so it neither limits nor expires them. In each call of the
- * handler, a reused client behaves like a new one.
+ * A pool whose clients all share the call's one connection, so it doesn't limit the number of clients or close idle
+ * ones. In each call of the handler, a reused client behaves like a new one.
  */
 export class Pool extends EventEmitter {
   /**

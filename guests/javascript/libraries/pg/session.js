@@ -43,7 +43,7 @@ class Session {
   #hasFailedStatement = false;
   /** The other clients' actions, oldest first. */
   #waiting = [];
-  /** The error of a BEGIN inside a transaction, or of a failed rollback. After either, the call must not commit. */
+  /** The error of a BEGIN inside a transaction, or of a failed rollback. If it is set, the call must not commit. */
   #failure;
   #settings = new ActiveSettings();
 
@@ -91,7 +91,7 @@ class Session {
 
   /**
    * Fails all waiting statements, and returns whether there were any. The event loop calls this when nothing else can
-   * happen, so that they would wait forever.
+   * happen, because they would then wait forever.
    */
   failWaiting() {
     const message =
@@ -142,8 +142,8 @@ class Session {
   }
 
   /**
-   * Runs several statements so that they succeed or fail together. With manual transactions, we must wrap them in an
-   * implicit transaction for that.
+   * Runs several statements so that they succeed or fail together. Normally the call's transaction ensures that. With
+   * manual transactions, we add an implicit BEGIN and COMMIT if no transaction is open.
    */
   #runScript(client, statements) {
     const results = [];
@@ -185,7 +185,8 @@ class Session {
     this.#hasChanges ||= CHANGES.has(result.command);
 
     // After a COMMIT, or a statement outside of a transaction, the program believes that its changes are committed.
-    // Tell the host, so that it warns if it rolls the call back.
+    // Unless transactions are manual, the host commits them only on ack. Tell the host, so that it warns if it rolls
+    // the call back.
     if (this.#hasChanges && !this.#owner && result.command !== "ROLLBACK") reportCommit();
     return result;
   }

@@ -43,7 +43,8 @@ export function readSettings(options) {
   const named = {
     application_name: options.application_name || process.env.PGAPPNAME || options.fallback_application_name,
     lock_timeout: parseInt(options.lock_timeout),
-    // No timer can fire during a statement, so the server must enforce `query_timeout` too.
+    // No timer can fire during a statement, so we can't enforce pg's `query_timeout` ourselves. The server gets it as
+    // `statement_timeout`.
     statement_timeout: parseInt(options.statement_timeout || options.query_timeout),
   };
   const settings = new Map(Object.entries(named).filter(([, value]) => value));

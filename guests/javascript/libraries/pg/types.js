@@ -39,7 +39,10 @@ const TYPES = {
   NUMRANGE: [3906, 3907, asText],
 };
 
-/** The OID of each type, by its name. Listed here are the types whose arrays stay text. The loop below adds `TYPES`. */
+/**
+ * The OID of each type, by its name. The loop below adds those of `TYPES`. The types listed here have no parser for
+ * their arrays, which therefore stay text.
+ */
 export const builtins = {
   ...{ CHAR: 18, TID: 27, XID: 28, CID: 29, XML: 142, PATH: 602, POLYGON: 604, CIRCLE: 718, MACADDR8: 774 },
   ...{ ACLITEM: 1033, BIT: 1560, VARBIT: 1562, REFCURSOR: 1790, TXID_SNAPSHOT: 2970, PG_LSN: 3220, TSVECTOR: 3614 },

@@ -1,4 +1,4 @@
-// The classes of `Intl` that pass their work to FormatJS.
+// The classes of `Intl` that pass their work to FormatJS, a package that implements them in JavaScript.
 import { snapshot } from "../../engine/snapshot.js";
 import { filterKnown, getFormat } from "./formatjs.js";
 
@@ -21,9 +21,9 @@ export function createClass(name) {
     if (!new.target) return new Format(locales, options);
 
     let format;
-    // Libraries create formats while they load. The build can't preload a library that reads files, so during the build
-    // we delay loading the data until the first use. We don't delay if the options name a time zone other than UTC,
-    // because code creates such formats to check that the zone exists.
+    // Libraries create formats while they load, and the build loads libraries ahead of time. It can't read the files
+    // with our data then, so during the build we delay loading the data until the format's first use. We don't delay if
+    // the options name a time zone other than UTC, because code creates such formats to check that the zone exists.
     const mayWait = snapshot.isBuilding && (options?.timeZone ?? "UTC") === "UTC";
     if (mayWait) options = { ...options };
     formats.set(this, () => (format ??= getFormat(name, locales, options)));

@@ -1,4 +1,5 @@
-// `Intl.Collator` and `localeCompare`. FormatJS has no rules for sorting, so the host compares the texts.
+// `Intl.Collator` and `localeCompare`. FormatJS, the package behind the rest of our `Intl`, has no rules for sorting,
+// so the host compares the texts.
 import collation from "pumphouse:native/collation@1.0.0";
 
 import { throwIfBuilding } from "../../engine/snapshot.js";

@@ -84,7 +84,7 @@ function refuseLocale(locale, advice) {
   throw new Error(`the component has no data for the locale "${locale}"; ${advice}`);
 }
 
-/** Returns an instance of FormatJS's class. Callers must not change it. */
+/** Returns an instance of FormatJS's class. It is cached and shared, so callers must not change it. */
 export function getFormat(name, locales, options) {
   const requested = listLocales(locales);
   if (options === null) throw new TypeError(`Intl.${name}: the options are null`);

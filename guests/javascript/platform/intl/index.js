@@ -36,8 +36,9 @@ defineForDates("toLocaleTimeString", TIME, showTime);
 defineForDates("toLocaleString", [...DATE, ...TIME], (date) => `${showDay(date)}, ${showTime(date)}`);
 
 /**
- * Defines one of `Date`'s methods for locales. If the options choose none of `fields`, the method shows the usual
- * fields as numbers. `showDefault` handles a call without arguments.
+ * Defines one of `Date`'s methods for locales. `fields` has the options that choose what the method shows. If a call
+ * sets none of them, the method shows the year, month and day, or the hour, minute and second, or both. `showDefault`
+ * handles a call without arguments.
  */
 function defineForDates(method, fields, showDefault) {
   const usual = fields.filter((field) => !["weekday", "dayPeriod", "fractionalSecondDigits"].includes(field));

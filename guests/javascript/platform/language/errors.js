@@ -38,7 +38,7 @@ Object.assign(callSite, {
 });
 
 // In QuickJS, `stack` is inherited, and not an error's own property. Loggers that serialize an error's own properties
-// would leave it out, so we make it one when they list them.
+// would leave it out, so our `Object.getOwnPropertyNames` first makes `stack` an own property.
 const { getOwnPropertyNames } = Object;
 Object.getOwnPropertyNames = function (object) {
   if (Error.isError(object) && !Object.hasOwn(object, "stack"))

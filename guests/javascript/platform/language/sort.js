@@ -6,7 +6,7 @@
 
 const { sort, toSorted } = Array.prototype;
 
-/** From this length on, Node merges sorted parts. */
+/** From this length on, Node sorts parts of the array and merges them. We don't imitate that, and use `sortLong`. */
 const MIN_MERGED_LENGTH = 64;
 
 /**

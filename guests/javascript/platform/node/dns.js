@@ -1,8 +1,8 @@
 // node:dns, for libraries that look up a name before they connect. The handler's own code can't import it.
 //
-// Grants allow servers by name, so the name must reach `connect`, and only the Pumphouse host resolves it. Therefore
-// `lookup` returns the name in place of an address. Queries for records fail with ENOTIMP, which makes nodemailer fall
-// back to `lookup`.
+// A handler's grants list the allowed servers by name. So the Pumphouse host must get the name when a socket connects,
+// and resolves it itself. Therefore `lookup` returns the name in place of an address. Queries for records fail with
+// ENOTIMP, which makes nodemailer fall back to `lookup`.
 import { hooks } from "../../engine/hooks.js";
 import { isIP } from "./net.js";
 import { UNSUPPORTED, refuseOthers, unsupportedError } from "./unsupported.js";

@@ -156,7 +156,7 @@ export class ClientRequest extends Stream {
   /** Null if the request has no body. */
   #upload = null;
   #timeout;
-  /** Whether the response had a listener. */
+  /** Whether anything listened for the event "response". */
   #hasListener = false;
   #onClose;
   #isSent = false;
@@ -305,8 +305,8 @@ export class ClientRequest extends Stream {
   }
 
   /**
-   * Calls back when the request has surely been sent. Handlers may acknowledge as soon as we report that. The host
-   * accepts a request before it has even connected, so only a response proves it.
+   * Calls back when the request has surely been sent. A handler may ack its message as soon as we report that. The host
+   * accepts a request even before it has connected to the server, so only a response proves that the request was sent.
    */
   #afterSent(callback) {
     if (this.#isSent) callback();
@@ -347,7 +347,8 @@ export class ClientRequest extends Stream {
         isReading: () => this.#hasListener && (this.res.readableFlowing || this.res.listenerCount("readable") > 0),
       },
     );
-    // Most clients write their body before the next tick. The request can then be sent whole, which is cheaper.
+    // Most clients write their body before the next tick. The host then gets the request and its body together, which
+    // is cheaper than streaming.
     process.nextTick(() => this.#exchange.start());
   }
 

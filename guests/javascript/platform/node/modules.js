@@ -81,7 +81,8 @@ function spawnSync() {
 }
 
 /**
- * Some clients limit the size of responses by the size of the heap, so we report the handler's memory limit as that.
+ * Some clients limit the size of responses by the size of the heap, so we report the handler's memory limit as the
+ * heap's size.
  */
 const getHeapStatistics = () => ({ heap_size_limit: load("os").totalmem() });
 

@@ -35,7 +35,7 @@ const env = new Proxy(variables, {
     return Reflect.getOwnPropertyDescriptor(variables, name);
   },
   ownKeys() {
-    // A library that lists the variables may depend on any of them, so the build must not preload it.
+    // A library that lists the variables may depend on any of them, so the build must not load it ahead of time.
     throwIfBuilding();
     return Reflect.ownKeys(variables);
   },

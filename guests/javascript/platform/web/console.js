@@ -12,8 +12,8 @@ const MAX_ITEMS = 100;
 /** A message of up to this many characters comes before the error's place, and a longer one after it. */
 const MAX_SHORT_TEXT = 300;
 /**
- * We cut log texts to this length. It is above the length at which the host truncates them anyway, and below the size
- * at which the host would refuse them.
+ * We cut log texts to this length. The host would refuse a much longer text. Nothing is lost, because the host's log
+ * keeps less than this anyway.
  */
 const MAX_LENGTH = 100_000;
 

@@ -17,7 +17,8 @@ export const decodeLatin1 = (bytes) => atob(bytes.toBase64());
 
 export function encode(text) {
   text = text.toWellFormed();
-  // The build has no host. `encodeURI` writes the bytes of UTF-8 as `%C3%A9`, and `unescape` makes each a character.
+  // The build loads libraries ahead of time, and there is no host to call then. `encodeURI` writes the bytes of UTF-8
+  // as `%C3%A9`, and `unescape` makes each a character.
   if (snapshot.isBuilding) return encodeLatin1(unescape(encodeURI(text)));
   if (text.length <= MAX_CHARACTERS) return host.encode(text);
 
@@ -46,7 +47,8 @@ export function decode(bytes, isStrict = false) {
 
 /**
  * Decodes UTF-8 during the build, by reversing the trick in `encode`. It can't replace invalid bytes. For those it
- * throws, so that each instance loads the calling library itself.
+ * throws. The build then doesn't load the calling library ahead of time, and each instance loads it with the host's
+ * decoder.
  */
 function decodeWithoutHost(bytes) {
   try {

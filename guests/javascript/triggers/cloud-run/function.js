@@ -17,7 +17,8 @@ const READS_LAMBDA_EVENT =
   'or set FUNCTION_SIGNATURE_TYPE in `grants.settings` to "event" if it handles both';
 
 /**
- * We wait for leftover timers up to this delay. A longer one is probably a timeout that the function hasn't cleared.
+ * After the function has answered, we wait for its timers whose delay is at most this. A longer timer is probably a
+ * timeout that the function hasn't cleared.
  */
 const MAX_PAUSE_MILLISECONDS = 1000;
 
@@ -84,12 +85,13 @@ export function callFunction({ handler, signature }, wait) {
   let hasCalledBack, failure;
   function callback(error) {
     hasCalledBack = true;
-    // Google ignores an error that follows the first answer. We don't, because the ack could lose the message.
+    // Google ignores an error that follows the first answer. We don't, because an ack would remove a message whose
+    // handling has failed.
     failure ||= error;
   }
 
-  // We chose this event only because of the number of parameters, which a Lambda function has too. So we fail if the
-  // function reads Lambda's `Records`.
+  // `chooseSignature` has guessed the kind of event from the function's two or more parameters. But a Lambda function
+  // has as many. So we fail if the function reads Lambda's `Records`.
   if (signature === "event" && !isSignatureSet) failOnRead(values[0], "Records", READS_LAMBDA_EVENT, callback);
 
   const takesCallback = handler.length > values.length;
@@ -124,8 +126,8 @@ function finishPendingTimers() {
 
 /**
  * Finishes the work that the function has left behind. Google's clients pause and retry with timers, and many functions
- * don't await them. So besides requests, we wait for existing timers with a short delay, and for all timers that start
- * during this wait, such as the retry of a failed request.
+ * don't await those clients. So we wait for requests, and for existing timers with a short delay. We also wait for
+ * every timer that starts in the meantime, such as one that retries a failed request.
  */
 function finishPausesAndRetries() {
   const lastEarlierId = lastTimerId;

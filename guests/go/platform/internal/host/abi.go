@@ -18,8 +18,8 @@ type List struct {
 	Address, Len uint32
 }
 
-// Items returns a list's items without copying them. Call it before the next Release. From then on, the returned slice
-// keeps the memory from being collected.
+// Items returns a list's items without copying them. Call it before the next Release, which lets the garbage collector
+// free the list. Once you have the slice, it keeps the items alive, even after a Release.
 func Items[T any](list List) []T {
 	if list.Len == 0 {
 		return nil
@@ -27,8 +27,9 @@ func Items[T any](list List) []T {
 	return unsafe.Slice((*T)(unsafe.Pointer(uintptr(list.Address))), list.Len)
 }
 
-// Release frees the memory of the host's earlier results, and collects garbage if the heap has doubled. The SDK (the
-// package pumphouse) defines it. Projects have their own copies of the SDK, so the link name must never change.
+// Release lets the garbage collector free the host's earlier results, and runs a collection if the heap has doubled
+// since the last one. The SDK (the package pumphouse) defines it. Projects keep their own copies of the SDK, which may
+// be old, so the link name must never change.
 //
 //go:linkname Release net/http/internal/wasi.release
 func Release()

@@ -8,12 +8,13 @@ import (
 )
 
 // This file decides how long goroutines run in each call. They are frozen between calls. A goroutine that the current
-// message has started is that message's own work, and all others are background work. An ack waits for the own work.
+// message has started is that message's own work, and all others are background work. An ack waits for the message's
+// own work. The "last call" is one without a message, which the host makes before it ends the instance.
 //
 // The rules are the same for all kinds of functions, and for JavaScript and Python. ADR 118 has the reasons.
 //
 //  1. A call starts with the background work that has become due.
-//  2. After the handler's answer, it finishes the work that is under way. It doesn't wait for timers.
+//  2. After the handler's answer, the call finishes the work that is under way. It doesn't wait for timers.
 //  3. The last call waits for the timers that are due soon, and sends SIGTERM.
 
 const (
@@ -48,8 +49,8 @@ var (
 	isLastCall   bool
 )
 
-// The SDK (the package pumphouse) calls these three functions. Projects have their own copies of the SDK, so the names
-// must never change.
+// The SDK (the package pumphouse) calls these three functions. Projects keep their own copies of the SDK, which may be
+// old, so the names must never change.
 
 //go:linkname OnCallStart
 var OnCallStart func()
@@ -111,8 +112,9 @@ func endCall(isAck bool) error {
 	return err
 }
 
-// finishWork runs the goroutines until they are blocked, and waits for their HTTP requests and TCP commands. Before an
-// ack, the message's own requests and commands must finish, or the result is an error. The rest get a limited time.
+// finishWork runs the goroutines until they are blocked, and waits for their HTTP requests and TCP commands. A command
+// is a write that the server hasn't answered yet. Before an ack, the message's own requests and commands must finish,
+// or the result is an error. The rest get a limited time.
 func finishWork(isAck bool) error {
 	if hasRunnableGoroutines() {
 		runReadyGoroutines()
@@ -176,7 +178,8 @@ func isLongPoll(request request) bool {
 	return request.Method == "GET" && longPollEnds[request.Server] > nanotime()
 }
 
-// isReplyOwed says whether a connection may be waiting for its server, and hasn't been silent for too long.
+// isReplyOwed says whether some connection may be waiting for a reply. It ignores a server that has been silent for
+// maxSilence.
 func isReplyOwed() bool {
 	for _, reply := range waiting.replies {
 		// In the last call, keep waiting through any silence, because no later call could read the reply.
@@ -246,7 +249,7 @@ func reportNextDue() {
 	}
 }
 
-// success is a `result<_, string>` without an error.
+// success is the return value of runLastCall: the memory of a WIT `result<_, string>` without an error.
 var success [3]uint32
 
 //go:wasmexport pumphouse:background/last-call@1.0.0#run

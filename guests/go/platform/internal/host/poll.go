@@ -53,7 +53,7 @@ func Watch(pollable Handle) <-chan struct{} {
 
 	ready := make(chan struct{})
 	waiting.ready[pollable] = ready
-	// Reserve room for all pollables and one for the timeout now, because the poller must not allocate.
+	// Reserve room for all pollables and one for the timeout now, because the poller must not allocate (see runPoller).
 	waiting.pollables = slices.Grow(waiting.pollables[:0], len(waiting.ready)+1)
 	return ready
 }
@@ -76,8 +76,9 @@ func wakeLocked(pollable Handle) {
 
 // runUntilIdle lets all other goroutines run, and returns when they are blocked.
 //
-// If maxWait is positive, it calls shouldWait when they are first blocked. If the answer is true, it waits up to
-// maxWait for a pollable or a timer, and lets the goroutines run until they are blocked again.
+// If maxWait is positive, it may also wait once. When all goroutines are blocked, it calls shouldWait. If that returns
+// true, it waits up to maxWait for a pollable or a timer, and then lets the goroutines run until they are blocked
+// again.
 //
 // shouldWait must not allocate. Only one goroutine may call runUntilIdle at a time.
 func runUntilIdle(maxWait time.Duration, shouldWait func() bool) {
@@ -102,7 +103,8 @@ func startPoller() {
 }
 
 // runPoller polls the host whenever no other goroutine can run. Between waitUntilIdle and the poll, it must neither
-// allocate nor block. Either could make other goroutines runnable, and the poll would then stall them.
+// allocate nor block. Blocking lets other goroutines run, and an allocation can start the garbage collector. Either
+// could leave a goroutine runnable, and the poll would then stall it.
 func runPoller() {
 	polled := new(List)
 	for {

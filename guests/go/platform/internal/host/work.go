@@ -62,7 +62,8 @@ func (d *Dialogue) NoteInput() { d.expectsInput, d.silenceEnd = false, time.Time
 func (d *Dialogue) Watch(pollable Handle) <-chan struct{} {
 	ready := Watch(pollable)
 	isWriter := d.writer == getGoroutineID()
-	// A reply may arrive in parts. So if the writer reads again after some input, the server may still owe the rest.
+	// A reply may arrive in parts. So if the goroutine that sent the command reads again after some input, the server
+	// may still owe the rest.
 	if d.expectsInput || (isWriter && (IsOwnWork() || isLastCall)) {
 		waiting.replies[pollable] = reply{Dialogue: d, isCertain: isWriter && d.expectsInput, owner: getOwner()}
 	}

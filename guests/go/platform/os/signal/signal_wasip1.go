@@ -6,8 +6,9 @@ import (
 )
 
 // WASI has no signals. Go's goroutine that waits for them would spin, so the scheduler would never be idle. We poll the
-// host only when it is idle, so no HTTP request would finish. Therefore we disable that goroutine, and deliver SIGTERM
-// directly. This runs after the init function of signal_unix.go, which sets watchSignalLoop.
+// host for responses only when the scheduler is idle, so no HTTP request would finish. Therefore we disable that
+// goroutine, and deliver SIGTERM directly. This runs after the init function of signal_unix.go, which sets
+// watchSignalLoop.
 func init() {
 	watchSignalLoop = nil
 	host.SendSIGTERM = func() bool {

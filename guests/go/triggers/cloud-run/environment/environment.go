@@ -1,8 +1,8 @@
 // Package environment sets the variables that a function expects on Cloud Run, and asks the host about the call.
 //
 // Other packages read the variables while they are initialized, so this package must be initialized before them. Go
-// does that because its import path (0pumphouse/…) sorts first, and because it imports only packages that any reader of
-// a variable needs too.
+// initializes a package after its imports, and otherwise in the order of import paths. So our path starts with a digit
+// (0pumphouse/…), and we import little more than syscall, which any reader of a variable needs too.
 package environment
 
 import (

@@ -1,8 +1,8 @@
 // Package environment sets the variables that a function expects on Lambda.
 //
 // Other packages read the variables while they are initialized, so this package must be initialized before them. Go
-// does that because its import path (0pumphouse/…) sorts first, and because it imports only packages that any reader of
-// a variable needs too.
+// initializes a package after its imports, and otherwise in the order of import paths. So our path starts with a digit
+// (0pumphouse/…), and we import little more than syscall, which any reader of a variable needs too.
 package environment
 
 import (
@@ -29,8 +29,8 @@ func init() {
 	setDefault("AWS_LAMBDA_LOG_GROUP_NAME", name)
 	setDefault("AWS_LAMBDA_LOG_STREAM_NAME", version)
 
-	// Settings must not override these three. Otherwise aws-lambda-go would fetch its events elsewhere, or several at a
-	// time.
+	// The handler's settings must not override these three variables. Otherwise aws-lambda-go would fetch its events
+	// elsewhere, or several at a time.
 	syscall.Setenv("AWS_LAMBDA_RUNTIME_API", APIHost)
 	syscall.Unsetenv("AWS_LAMBDA_MAX_CONCURRENCY")
 	syscall.Unsetenv("_LAMBDA_SERVER_PORT")
@@ -49,7 +49,8 @@ func setDefault(name, value string) {
 	}
 }
 
-// decimal formats a number. Importing strconv could make Go initialize this package later than those that need it.
+// decimal formats a number. We avoid strconv. This package would have to wait for it, and could then be initialized
+// after one that reads the variables.
 func decimal(number uint32) string {
 	digit := string(rune('0' + number%10))
 	if number < 10 {

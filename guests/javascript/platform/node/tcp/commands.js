@@ -10,7 +10,10 @@ export function hasPendingCommands() {
   return unsettled.size > 0 && unsettled.values().some((promise) => !hasTimedOut(promise));
 }
 
-/** Whether the handler has stopped waiting for the promise, or for one that depends on it. */
+/**
+ * Whether the handler has stopped waiting for the promise, or for one that depends on it. We assume so if a wrapper
+ * with a time limit, such as `Promise.race`, was waiting for it and has already settled.
+ */
 function hasTimedOut(promise) {
   // The set grows while we go through it.
   const dependents = new Set([promise]);

@@ -83,9 +83,10 @@ export class Connection {
   }
 
   /**
-   * Whether the client is in a conversation that the server starts, as with SMTP and MySQL. An ack must wait for those,
-   * although their clients often have no pending promise. Before any traffic, we assume one if the current message has
-   * opened the connection, or if the client seems to have a timeout for the greeting.
+   * Whether the client is in a conversation that the server starts, as with SMTP and MySQL. An ack must wait for such a
+   * conversation, even if the client has no pending promise to show that it is busy. Before any traffic, we can't know
+   * who speaks first. We assume that the server does if the current message has opened the connection, or if the client
+   * seems to have a timeout for the server's greeting.
    */
   get isInDialogue() {
     if (this.#hasWritten || this.hasReceived) return this.#hasGreeting;
@@ -255,8 +256,8 @@ export class Connection {
 
     if (!this.#hasOutputEnded) noteLost(this);
     const fields = { code: CODES[kind], syscall, address: this.name, port: this.port };
-    // A failed write gets here in the scope of the message that wrote. The listener may reconnect, which isn't that
-    // message's work, so it runs in the connection's own scope.
+    // A scope says which message the running code works for. After a failed write, that is the message that wrote. The
+    // listener may reconnect, which isn't that message's work, so it runs in the connection's own scope.
     const outer = scope.current;
     scope.current = this.#scope;
     this.listener.onError(Object.assign(new Error(`${syscall} ${fields.code}: ${text}`), fields));

@@ -14,8 +14,8 @@ import { trackPromises, unsettled } from "../../../engine/promise.js";
 import { hasShortTimers, hasTimersBetween, lastTimerId } from "../../../engine/timers.js";
 import { hasPendingCommands } from "./commands.js";
 
-// Track promises from now on, and not from the first connection, because a client creates the promise of its first
-// command before it connects.
+// A pending promise is our sign of an unfinished command (see commands.js). Track promises from when this file loads,
+// and not from the first connection, because a client creates the promise of its first command before it connects.
 trackPromises(isOwnWork);
 
 /** How long an ack waits for a server if no command seems to depend on it. Some protocols have no replies. */
@@ -59,7 +59,8 @@ export function noteOpened(connection) {
   open = [...open, connection];
   const at = losses.findLastIndex(({ server }) => server === connection.server);
   // If several clients lost a connection to this server, we can't tell which has reconnected. We remove the newest
-  // loss, because `mayReconnect` for an older one also sees all later timers.
+  // loss, which is the safe choice. `mayReconnect` counts every timer that was started since a loss, so an older loss
+  // still covers the other clients' timers.
   if (at >= 0) losses.splice(at, 1);
 }
 

@@ -1,4 +1,5 @@
-// PBKDF2, scrypt and HKDF. The host does each step. The loops are here, so that the handler's limits apply to them.
+// PBKDF2, scrypt and HKDF. The host does each step. The loops run here in the sandbox, so that the handler's limits on
+// time and memory apply to them.
 import host from "pumphouse:native/key-derivation@1.0.0";
 
 import { MAX_NATIVE_BYTES, concat } from "../text.js";

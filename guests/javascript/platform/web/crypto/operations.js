@@ -13,8 +13,8 @@ export const areEqual = (a, b) =>
   a.length === b.length && a.reduce((difference, byte, at) => difference | (byte ^ b[at]), 0) === 0;
 
 /**
- * Throws if an input has more than `max` bytes. The handler can catch this error, whereas the host would end the
- * instance.
+ * Throws if an input has more than `max` bytes. The handler can catch this error. If the host got such an input, it
+ * would end the instance instead.
  */
 export function checkSizes(max, ...inputs) {
   throwIfBuilding();
@@ -22,7 +22,10 @@ export function checkSizes(max, ...inputs) {
     throw new RangeError(`this input to a cryptographic function may have at most ${max / 1024} KiB`);
 }
 
-/** Returns the host's name, such as "rs256": "es" is ECDSA, "ps" is RSA with the padding PSS, and "rs" is plain RSA. */
+/**
+ * Returns the host's name for the algorithm, such as "rs256": "es" is ECDSA, "ps" is RSA with the padding PSS, and "rs"
+ * is plain RSA.
+ */
 function algorithmFor(key, { hash, isPss }) {
   const bits = key.asymmetricKeyDetails.modulusLength;
   const isSupported = key.curve

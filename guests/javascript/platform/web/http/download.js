@@ -3,8 +3,8 @@ import { fail, fulfill, pending } from "../../../engine/promise.js";
 import { concat } from "../text.js";
 
 /**
- * We read this much before the handler asks. Otherwise a small response that nobody reads would keep its handles and
- * its connection.
+ * We read this much of the body before the handler asks for it. So a small response finishes and frees its connection,
+ * even if nobody reads it.
  */
 const MAX_UNREAD_BYTES = 64 * 1024;
 

@@ -34,7 +34,8 @@ const MAX_READS_IN_A_ROW = 4;
 
 /**
  * The host sends at most this many requests concurrently, for each message of the call. Further ones wait in `queue`.
- * If they waited in the host, a large `Promise.all` could use up the handles that an instance may have.
+ * If they waited in the host, each would need a handle (a reference to an object in the host). An instance may have
+ * only so many, and a large `Promise.all` could use them up.
  */
 const MAX_UNANSWERED = 16;
 let unanswered = 0;
@@ -44,8 +45,8 @@ const MAX_UNCOPIED_BYTES = 4096;
 
 /**
  * Copies large data from the host. The garbage collector starts when enough memory was allocated, but doesn't count
- * bytes that the host has written. It does count a copy. Without one, old responses could fill the memory before any
- * collection.
+ * bytes that the host has written. It does count a copy. Without the copy, old responses could fill the memory before
+ * any collection.
  */
 const copyForGc = (bytes) => (bytes.length > MAX_UNCOPIED_BYTES ? bytes.slice() : bytes);
 
@@ -60,6 +61,7 @@ export class Exchange {
   /** Only set if the request uses wasi:http. */
   #upload;
   // Handles: the pollable for the response's arrival, the stream with the rest of its body, and that stream's pollable.
+  // A pollable becomes ready when its event happens, and the event loop waits for that.
   #arrival;
   #input;
   #readable;
@@ -70,8 +72,8 @@ export class Exchange {
    * is null, text, bytes or an Upload. Its `url` is undefined if no URL can express the host and the path.
    *
    * `listener` gets `onResponse(status, text for parseHeaders)`, `onData(bytes)` and `onEnd()`, or at any time
-   * `onError(error)`. If it has `onCompleteResponse(status, text, bytes)`, that alone gets a response in one piece.
-   * `isReading()` says whether something waits for the rest of the body.
+   * `onError(error)`. It may also have `onCompleteResponse(status, text, bytes)`, which replaces the first three if the
+   * whole response arrives in one piece. `isReading()` says whether something waits for the rest of the body.
    */
   constructor(request, listener) {
     this.#request = request;

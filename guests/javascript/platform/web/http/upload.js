@@ -1,5 +1,5 @@
 // Streams a request to the host through wasi:http. exchange.js uses this for a body that is large or is written in
-// parts. Other requests go to the host "whole", in a single call.
+// parts. Other requests go to the host "whole": together with their body, in a single call.
 import outgoing from "wasi:http/outgoing-handler@0.2.12";
 import types from "wasi:http/types@0.2.12";
 
@@ -29,7 +29,8 @@ export class Upload {
   /** Whether `takeWhole` has returned the body. */
   #isTaken = false;
 
-  // Handles: the request's body, the stream that writes it, and the pollable for room in that stream.
+  // Handles of objects in the host: the request's body, the stream that writes it, and a pollable, which becomes ready
+  // when that stream accepts more bytes.
   #body;
   #output;
   #writable;

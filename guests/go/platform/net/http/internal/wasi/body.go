@@ -13,8 +13,8 @@ import (
 const maxReadBytes = 64 << 10
 
 // bodiesPerCollection makes us collect garbage whenever the number of open bodies reaches a multiple of it. A body that
-// the program forgets to close is closed only by the garbage collector. That must happen before such bodies use up the
-// instance's handles or the tenant's connections.
+// the program forgets to close is closed only by the garbage collector. That must happen before such bodies reach the
+// host's limits on open objects (handles) and connections.
 const bodiesPerCollection = 12
 
 var openBodies atomic.Int32

@@ -16,7 +16,8 @@ import (
 // maxWholeBodyBytes is the host's limit for such a body. A larger one would trap, which ends the instance.
 const maxWholeBodyBytes = 64 << 10
 
-// buffers are reused, because many concurrent requests could fill the memory before the next collection.
+// buffers has buffers for request bodies. We reuse them, because new ones for many concurrent requests could fill the
+// memory before the next garbage collection.
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 func canSendWhole(request *Request) bool {
@@ -56,7 +57,7 @@ func sendWhole(ctx context.Context, cancel context.CancelCauseFunc, request *Req
 }
 
 // readAndStart reads the request's body, starts the request, and returns the pollable for its response. It reads in
-// another goroutine, because a read may still block after the context has ended.
+// another goroutine, so that it can return when the context ends, even if a read is blocked.
 func readAndStart(ctx context.Context, cancel context.CancelCauseFunc, request *Request) (handle, error) {
 	if request.Body == nil {
 		return startWhole(ctx, request)
