@@ -1,7 +1,7 @@
 """Builds a project in Python for `pumphouse build`: python3 build.py PROJECT WORK TOOLS [ENTRY]
 
 WORK is the project's folder for intermediate results, and TOOLS a folder that all projects share. ENTRY names the
-handler's function, as in `app.handler`, or without a module for a Cloud Run function.
+handler's function, as in `app.handler`. For a Cloud Run function, it is only the function's name.
 
 The command and this script talk through files in WORK:
 
@@ -11,7 +11,7 @@ The command and this script talk through files in WORK:
     files/          from us: more files to bundle, such as the libraries
 
 The package build/ has the steps, and sdk/ is what a handler imports. engine/, platform/ and triggers/ run inside the
-component. libraries/ has parts for both sides.
+component. libraries/ has code for both the build and the component.
 
 platform/ must not get an __init__.py: it would hide Python's module `platform` from this script.
 """

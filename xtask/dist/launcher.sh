@@ -1,5 +1,6 @@
 #!/bin/sh
-# Finds the program that npm has installed for this platform. With `exec`, it gets each signal exactly once.
+# Starts the program that npm has installed for this platform. `exec` replaces this shell, so that no wrapper has to
+# forward signals, and the program gets each one exactly once.
 program=$(node -e '
   const platform = `${process.platform}-${process.arch}`;
   const paths = [path.dirname(fs.realpathSync(process.argv[1]))];

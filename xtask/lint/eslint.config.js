@@ -13,7 +13,7 @@ export default [
   },
   // The number of a function's parameters decides how the runtime calls it, so some must stay although they are unused.
   { rules: { "no-unused-vars": ["error", { argsIgnorePattern: "^_" }] } },
-  // Playwright requires a pattern as a fixture's first parameter.
+  // Playwright requires a fixture to destructure its first parameter, even if that is only `{}`.
   { files: ["tests/browser/**"], rules: { "no-empty-pattern": ["error", { allowObjectPatternsAsParameters: true }] } },
   // These cases contain odd code on purpose, so only syntax and undefined names are checked.
   {

@@ -1,4 +1,5 @@
-//! Runs the benchmarks.
+//! Runs the benchmarks. The first argument names a group of them, such as `everyday` or `kafka`.
+//! Each benchmark is a row of a table in `docs/results/benchmarks.md`.
 
 use anyhow::Result;
 
@@ -24,7 +25,7 @@ pub(crate) fn run(arguments: &[&str]) -> Option<Result<()>> {
     }
 
     let measured = measure(arguments)?;
-    // A run that fails may already have replaced some rows.
+    // Draw the chart even after a failure, because the run may already have updated some rows.
     let drawn = if arguments.contains(&"--write") { chart::write() } else { Ok(()) };
     Some(measured.and(drawn))
 }
@@ -32,7 +33,7 @@ pub(crate) fn run(arguments: &[&str]) -> Option<Result<()>> {
 fn measure(arguments: &[&str]) -> Option<Result<()>> {
     match *arguments {
         [] => Some(everyday(&["everyday"]).and(in_process(&[]))),
-        // The names of single rows replace their group.
+        // If rows are named, pass on only their names, without the group's.
         ["everyday" | "everyday-long" | "isolation" | "backlog", row, ..]
             if !row.starts_with('-') =>
         {

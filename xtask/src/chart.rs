@@ -11,9 +11,11 @@ const CHART: &str = "docs/images/benchmarks.svg";
 
 /// Where the page has the figures for a row of the chart.
 enum Figures {
-    /// The label of a row of the everyday job, which has all three figures.
+    /// The label of a row in the page's table "The everyday job". That row has the rate, the CPU
+    /// and the memory.
     Everyday(&'static str),
-    /// The start of the labels of two rows, with the rate and the CPU of a Rust handler.
+    /// A Rust handler has two rows, whose labels are this text followed by `: messages` for the
+    /// rate, and by `: CPU`.
     Rust(&'static str),
 }
 use Figures::{Everyday, Rust};
@@ -155,7 +157,8 @@ fn read_ratios(page: &str, figures: &Figures) -> Result<[Option<f64>; 3]> {
     match figures {
         Everyday(label) => {
             let [rates, result, cpu, _, _, memory] = find_row(page, label)?;
-            // For a slow service, the result is a share of the possible rate instead of a ratio.
+            // `result` is usually the ratio of the rates. In the rows with a slow service, it is a
+            // percentage of the highest possible rate, so we compute the ratio ourselves.
             let rate = if result.ends_with('×') { first_number(result)? } else { divide(rates)? };
             Ok([Some(rate), Some(divide(cpu)?), Some(divide(memory)?)])
         }

@@ -61,7 +61,7 @@ impl Packages {
 
 /// The libraries that apt's simulated installation would add, from lines like
 /// `Inst libogg0 (1.3.5-3 …)`. It skips upgrades, whose lines have the old version in square
-/// brackets, because a second C library wouldn't match the system's loader.
+/// brackets. An upgrade could bring a newer C library, which wouldn't match the system's loader.
 fn missing_libraries(plan: &str) -> Vec<&str> {
     let installs = plan.lines().filter_map(|line| line.strip_prefix("Inst ")?.split_once(' '));
     let new = installs.filter(|(_, version)| !version.starts_with('[')).map(|(name, _)| name);

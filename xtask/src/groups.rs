@@ -12,7 +12,7 @@ use crate::tools::{
 
 /// The tests that need only Rust and a C compiler.
 pub(crate) const QUICK: &str = "quick";
-/// The tests that need the full build, but no tool.
+/// The tests that need the build with all default features (see `builds.rs`), but no tool.
 pub(crate) const FEATURES: &str = "features";
 
 #[derive(Debug, Clone, Copy)]

@@ -114,8 +114,7 @@ fn go(component: &Path) -> Result<()> {
     build_project(&root().join("guests/go/examples/orders"), component)
 }
 
-/// Builds the JavaScript probe once for each of its entry points. All these components have the
-/// same WebAssembly code.
+/// Builds the JavaScript probe once for each of its entry points.
 fn javascript(component: &Path) -> Result<()> {
     let sources = folder().join("js");
     for part in ["examples", "tests"] {

@@ -16,7 +16,7 @@ const RUNS: &str = "20";
 const SECONDS: &str = "60";
 
 /// Runs all conformance trials of these groups, or of all brokers, and writes their columns in
-/// `docs/results/conformance.md`.
+/// `docs/results/conformance.md`. A trial is one test case on one configuration of a broker.
 pub(crate) fn conformance(named: &[&str]) -> Result<()> {
     let known = Vec::from_iter([QUICK].into_iter().chain(brokers::ALL.iter().map(|it| it.name)));
     let groups = if named.is_empty() { &known } else { named };
@@ -99,7 +99,7 @@ pub(crate) fn runtimes(arguments: &[&str]) -> Result<()> {
 pub(crate) fn random(arguments: &[&str]) -> Result<()> {
     let mut test = Build::Full.cargo(&["test", "--test", "random"]);
     test.arg("--");
-    // A seed alone repeats one run.
+    // `--seed` repeats an earlier run, so it means one run unless `--runs` is given too.
     test.env("PUMPHOUSE_RANDOM_RUNS", if arguments.contains(&"--seed") { "1" } else { RUNS });
     for option in arguments.chunks(2) {
         match option {
@@ -185,7 +185,7 @@ fn fuzz_one(target: &str, seconds: u64) -> Command {
     // The folder may already exist.
     let _ = std::fs::create_dir_all(root().join(&found));
     let mut command = Command::new("cargo");
-    // This toolchain's variables would override `+nightly`.
+    // These variables name the toolchain that runs xtask, and would override `+nightly`.
     command.env_remove("CARGO").env_remove("RUSTUP_TOOLCHAIN").current_dir(root());
     remove_package_variables(&mut command);
     command.args([

@@ -155,8 +155,9 @@ impl Program {
         })
     }
 
-    /// The name of a test's group. A test is in the group `quick` only if the minimal build has it,
-    /// because that group runs only the minimal build. Otherwise `--all` would never run the test.
+    /// The name of a test's group. The group `quick` runs only the minimal build. So a test that
+    /// exists only in the full build gets another group, even if its path says `quick`. Otherwise
+    /// it would never run.
     fn group_of(&self, test: &str, minimal: &[Self]) -> &'static str {
         let name = self.name.as_str();
         let in_path = groups::first_in(test.split("::"));

@@ -1,8 +1,9 @@
 //! Decides which jobs run at the same time. A job is one test program or other check.
 //!
-//! Many tests mostly wait for leases, so they should overlap. But brokers fail on a machine that is
-//! overloaded: leases expire, RocketMQ doesn't start in time, and the Pub/Sub emulator never catches
-//! up with its redeliveries. The summary shows how busy the machine was during each job.
+//! Many tests mostly wait, for example for a message's lease to expire, so they should overlap. But
+//! brokers fail on a machine that is overloaded: leases expire, RocketMQ doesn't start in time, and
+//! the Pub/Sub emulator never catches up with its redeliveries. The summary shows how busy the
+//! machine was during each job.
 
 use std::thread;
 

@@ -76,6 +76,8 @@ mod tests {
 
     #[test]
     fn the_processor_time_includes_children_but_no_waiting() {
+        // A child loops until its limit of one second of processor time ends it. Then the shell
+        // sleeps for a second, which must not count.
         let script = "(ulimit -c 0; ulimit -t 1; while :; do :; done); sleep 1; exit 3";
         let (status, times) = Times::measure(Command::new("sh").args(["-c", script])).unwrap();
 

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::run::{cargo, check, recreate_folder, root};
 
-/// Their patches often fix faults in security, and not all of those get an advisory.
+/// Their patches often fix security flaws, and not all of those get an advisory.
 const LIBRARIES: [&str; 5] =
     ["wasmtime", "wasmtime-wasi", "wasmtime-wasi-http", "rustls", "rustls-webpki"];
 

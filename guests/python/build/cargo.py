@@ -71,7 +71,8 @@ RECIPE = [TARGET, INTERPRETER, RUST_FLAGS, VARIABLES, C_COMPILER, ZIG_VERSION, M
 def ask_rustc(tools: Path, *arguments: str) -> str:
     """Returns rustc's output, or "" if Rust isn't installed.
 
-    rustup chooses the toolchain by the current folder, so rustc runs in `tools`, below which cargo will run too.
+    rustup chooses the toolchain by the current folder. cargo will run in a subfolder of `tools`, so we run rustc in
+    `tools` to get the same toolchain.
     """
     if not shutil.which("rustc") or not shutil.which("cargo"):
         return ""

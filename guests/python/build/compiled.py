@@ -96,7 +96,8 @@ def download(name: str, version: str, lines: list[str], installer: Installer, fo
     requirement = next((line for line in lines if package_name(line) == name), f"{name}=={version}")
     options = [line for line in lines if line.startswith("-")]
 
-    # The installation fails on purpose, once backend/maturin.py has copied the source.
+    # PYTHONPATH below makes uv call our backend/maturin.py instead of the build tool maturin. That file copies the
+    # source to `folder`, and then makes the installation fail on purpose.
     install = ["install", "--no-deps", "--target", folder.parent, "--requirements", "-"]
     install += [*PLATFORM, "--python-version", PYTHON_VERSION, "--no-binary", name, "--no-build-isolation"]
     # uv would reuse a wheel that it has built from this source before. Any new setting makes it skip that cache.

@@ -32,15 +32,15 @@ UNNEEDED = [
 @dataclass
 class Libraries:
     folder: Path
-    #: A digest that changes with every installation, so that snapshot.py notices when its snapshot is outdated.
+    #: A digest that changes with every installation, so that snapshot.py knows when to make the component again.
     version: str
     #: An explanation for each module that was removed.
     native_modules: dict[str, str]
 
 
 def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]) -> Libraries:
-    # The snapshot's modules remember that their files were in `/0`, as componentize-py names that folder. So an
-    # instance must find them there too.
+    # The build imports the libraries with the tool componentize-py, which shows their folder to Python as `/0`. The
+    # imported modules keep that path, so the component must have their files in `/0` too.
     folder, state_file = work / "files/0", work / "libraries.json"
 
     # If both files list dependencies, we use only requirements.txt.
@@ -53,7 +53,8 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
     provided = sorted(name for name in provided if f"{name.removeprefix('python-')}/__init__.py" not in copies)
 
     texts = [text for name in files for text in read_with_includes(project / name)]
-    # A library's step may add requirements because of the handler's imports alone. Those must be part of the digest.
+    # `steps.replace` may add a package that no file lists, such as psycopg2, because the handler imports it. The digest
+    # must change then too.
     added, _ = steps.replace([], code, copies)
     copy_times = change_times(project / path for path in copies)
     inputs = digest(sdk_digest(), texts, provided, added, sql.is_imported(code), copy_times)
@@ -63,7 +64,8 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
     # The last installation has stored:
     #   inputs    the digest above
     #   only_for  the handler's imports, if unused.py has removed all other packages
-    #   paths     the requirements that are on this machine, and in `local`, when their files had changed
+    #   paths     the requirements that are folders or files on this machine
+    #   local     a digest of the times at which those files last changed
     #   native    the modules that native.py has removed
     #   patches   the findings of patch_check.py
     #   compiled  a digest of compiled.py's inputs, or None if it should try again
@@ -122,7 +124,8 @@ def with_hashes(lines: list[str], texts: list[str]) -> list[str]:
     hashes = {}
     for line in "\n".join(texts).replace("\\\n", " ").splitlines():
         hashes.setdefault(package_name(line), []).extend(re.findall(r"--hash[= ]\S+", line.partition(" #")[0]))
-    # An option such as `--index-url` has an empty name. `or None` keeps it from getting the hashes of comment lines.
+    # `package_name` is empty both for a comment and for an option such as `--index-url`. Without `or None`, an option
+    # would get the hashes of requirements that are commented out.
     return [" ".join([line, *hashes.get(package_name(line) or None, [])]) for line in lines]
 
 
@@ -160,8 +163,9 @@ def clean(folder: Path) -> dict[str, str]:
         for path in list(folder.glob(pattern)):
             remove(path)
 
-    # A native module may have a folder of the same name for its types. Python would import that as an empty package,
-    # and libraries wouldn't get the `ModuleNotFoundError` on which they fall back.
+    # A native module may have a folder of the same name, with only the .pyi files that we have just removed. Python
+    # would import that folder as an empty package, and libraries wouldn't get the `ModuleNotFoundError` on which they
+    # fall back.
     for path in (folder / module.replace(".", "/") for module in native_modules):
         if path.is_dir() and not any(file.is_file() for file in path.rglob("*")):
             remove(path)

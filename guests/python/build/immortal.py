@@ -1,7 +1,8 @@
 """Writes the native module `_immortal`, which ../engine/sharing.py needs.
 
-Only native code can make an object *immortal*, so that Python never changes its reference count, or read the memory's
-size. The module is so small that we write its WebAssembly by hand, and the build needs no compiler. In C, it would be:
+It does two things that need native code. It makes an object *immortal*, so that Python never changes the object's
+reference count, and it reads the memory's size. The module is so small that we write its WebAssembly by hand, and the
+build needs no compiler. In C, it would be:
 
     PyObject *make_immortal(PyObject *module, PyObject *object) {
         _Py_SetImmortalUntracked(object);

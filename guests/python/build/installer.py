@@ -24,8 +24,8 @@ WHEEL_VERSIONS = [PYTHON_VERSION, "3.12", "3.11", "3.9", "3.7"]
 #: matches this build.
 EXCLUDED = ["pumphouse", *(name for library in ALL_LIBRARIES for name in library.excluded_packages)]
 
-#: For each of pip's settings, the variable through which we pass it to uv, which doesn't read them. Ignoring a private
-#: index could install a stranger's package with the same name.
+#: uv doesn't read pip's settings, so we pass each in one of uv's variables. If uv ignored the user's private index, it
+#: could install a stranger's package of the same name from PyPI.
 PIP_SETTINGS = {"index-url": "UV_DEFAULT_INDEX", "extra-index-url": "UV_INDEX", "cert": "SSL_CERT_FILE"}
 
 
@@ -47,7 +47,7 @@ class Installer:
         if result.returncode != 0:
             raise BuildError(f"can't choose packages for Python {PYTHON_VERSION}:\n{result.stderr.strip()}")
 
-        # An editable package would be only a link to this machine.
+        # `-e` would install only a link to a folder on this machine, but the component needs the files.
         return [line.removeprefix("-e ") for line in result.stdout.splitlines() if line.strip()]
 
     def install(self, lines: list[str], folder: Path, has_local_packages: bool):

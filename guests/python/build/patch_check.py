@@ -1,4 +1,7 @@
-"""Fails the build if a package lacks a patch that it needs. `Patch` in ../libraries/__init__.py has the rules.
+"""Fails the build if a package needs one of our patches, but the patch doesn't fit the installed version.
+
+A patch *fits* if the package still has the modules and names that it relies on. `Patch` in ../libraries/__init__.py has
+the rules.
 
 We search the text of the installed files, because running a patch without an error doesn't prove that it has worked.
 Assigning to a name that the package no longer uses succeeds. A patch for a module that has moved never runs. And some

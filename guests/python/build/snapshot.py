@@ -1,4 +1,7 @@
-"""Makes the component's code: the interpreter, with the libraries already imported."""
+"""Makes the component's code: the interpreter, with the libraries already imported.
+
+The tool componentize-py runs the imports, and stores the interpreter's memory in the component. That is the *snapshot*.
+"""
 
 import json
 import shutil
@@ -16,6 +19,7 @@ from .sources import Code, Import
 #: with Python's `platform`, and with modules of the handler.
 RUNTIME_FOLDERS = ["engine", "libraries", "platform", "triggers"]
 
+#: Top-level modules, such as `google`, whose imports go into the snapshot even if they are inside a function.
 LARGE_NAMESPACES = {module for library in ALL_LIBRARIES for module in library.large_namespaces}
 
 

@@ -14,8 +14,8 @@ from . import BuildError, say, signatures, steps, syntax
 
 #: Where we look for the handler's function if the project names none.
 MODULES = ["handler", "lambda_function", "app", "main", "index", "lambda_handler"]
-#: The function's possible names. We search all modules for one list before we try the next. If a project has a
-#: `lambda_handler`, we assume that a function with a later name is only its helper.
+#: The function's possible names. We search all modules for the names of one list before we try the next list. So if a
+#: project has both `lambda_handler` and `handle`, we assume that `handle` is only a helper.
 FUNCTIONS = [["lambda_handler"], ["handle", "handler"], ["handle_batch"]]
 
 #: We record every import from `pumphouse.sql` as this statement, which sql.py looks for.
@@ -30,7 +30,8 @@ class Import:
     place: str
     #: Whether it runs when the handler is imported, and not only in a function.
     is_early: bool
-    #: Whether it is inside `try`, `if`, `match` or `with suppress(…)`, or may mean a module in a subfolder.
+    #: Whether the build goes on if the import fails. True inside `try`, `if`, `match` or `with suppress(…)`. Also true
+    #: if, after a change to `sys.path`, the name may mean a module in one of the project's subfolders.
     is_optional: bool
 
     @property
@@ -59,7 +60,7 @@ class Code:
     left_out: list[LeftOut] = field(default_factory=list)
     #: The top-level names of the project's modules.
     own_modules: set[str] = field(default_factory=set)
-    #: What the step `find_names` of each library has found, by the name of its folder.
+    #: What to load in advance for each folder in ../libraries, such as `{"boto3": {"s3"}}`. See `Steps.find_names`.
     preload_names: dict[str, set[str]] = field(default_factory=dict)
 
 

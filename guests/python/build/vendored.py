@@ -1,6 +1,7 @@
 """Finds packages that were installed into the project's folder, as Lambda's guide suggests.
 
-Otherwise they would count as the handler's own code, which stays out of the snapshot.
+Otherwise they would count as the handler's own code. The build imports libraries once, in advance, but each instance
+must import the handler's own code itself, which is slower.
 """
 
 import csv

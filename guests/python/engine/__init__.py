@@ -8,7 +8,7 @@ This code runs at two times:
 2. Every instance starts as a copy of the snapshot, so it needn't import the libraries again. It imports the handler's
    own modules from files, and then handles one message after another.
 
-In a component, this folder and the three others of the map are in the package `pumphouse_runtime`. The map:
+In a component, these four folders are in the package `pumphouse_runtime`:
 
     engine/     app.py                     calls the handler's function
                 host.py                    implements what the package `pumphouse` offers

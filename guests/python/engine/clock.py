@@ -1,6 +1,7 @@
 """Finds the libraries that read the date or the time while the build imports them.
 
-In the snapshot, such a library would keep the time of the build forever. So each instance imports it from its files.
+The build stores the imported libraries in a snapshot, from which every instance starts. There, such a library would
+keep the time of the build forever. So each instance imports it again, from its files.
 
 recorder.py replaces the functions that it watches, but the methods of `datetime` are native and can't be replaced. So
 this module lets `sys.monitoring` report every call.

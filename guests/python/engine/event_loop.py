@@ -93,10 +93,10 @@ class EventLoop(BaseSelectorEventLoop):
         return self._scheduled[0].when() if self._scheduled else None
 
     def run_deferred(self):
-        """Runs the deferred functions of thread pools.
+        """Runs the functions that were submitted to thread pools, and that threads.py has put off until now.
 
-        They block this loop, so threads.py needs to know when one of the loop's own tasks could continue: now (0), at
-        the next timer, or never. It uses that time to detect deadlocks.
+        Such a function blocks this loop. If it then waits for one of the loop's tasks, that is a deadlock. To detect
+        it, threads.py needs to know when one of the loop's tasks could continue: now (0), at the next timer, or never.
         """
         if threads.deferred and threads.may_run_tasks():
             is_busy = self._selector.waiting or any(it._callback != self.run_deferred for it in self._ready)
@@ -113,8 +113,8 @@ class EventLoop(BaseSelectorEventLoop):
         """Other threads wake the loop with this, but there are none."""
 
     async def shutdown_default_executor(self, timeout=None):
-        """Does nothing. The standard method starts a thread to wait for the executor's tasks, but ours have
-        finished.
+        """Does nothing. The standard method starts a thread to wait for the executor's threads, but we have no
+        threads.
         """
 
     async def sock_connect(self, sock, address):
@@ -217,7 +217,7 @@ class InstanceLoop(EventLoop):
         return [it for it in others if isinstance(it, exchange.Exchange)]
 
     def wake_waiting(self):
-        """Lets tasks notice that their requests have ended with the previous call."""
+        """Wakes the tasks whose requests the end of the previous call has cut off, so that they get their errors."""
         if self._selector.waiting:
             self._selector._wake(list(self._selector.waiting))
 
@@ -261,7 +261,7 @@ instance_loop = InstanceLoop()
 def new_event_loop() -> EventLoop:
     """Returns the instance's loop, or a new one if that is already running.
 
-    The second case occurs only in a thread pool's function, while the instance's loop waits for that function.
+    A new one is needed only in a thread pool's function, while the instance's loop waits for that function.
     """
     return EventLoop() if instance_loop.is_running() else instance_loop
 
@@ -306,7 +306,7 @@ def read_transports():
 
 
 def flush_transports():
-    """Sends what the handler has written without waiting for it."""
+    """Sends the bytes that the handler has written, but that are still in asyncio's buffers."""
     if _transports.data:
         for transport in list(_transports.values()):
             flush(transport)

@@ -21,7 +21,8 @@ def has_ack(outcomes: list[pumphouse.Outcome]) -> bool:
 def answer_and_finish(function, messages: list[pumphouse.Message]) -> list[pumphouse.Outcome]:
     """Calls the handler's function, and then finishes the tasks and requests that it has started.
 
-    They go on after any outcome or exception, as they would in a worker outside of Pumphouse.
+    Those tasks and requests continue even if the function raises or doesn't acknowledge, as they would in a plain
+    worker.
     """
     outcomes = []
     try:
@@ -53,8 +54,11 @@ class Host:
 
     @property
     def is_in_call(self) -> bool:
-        """False while the handler is imported, and in background work. Publishing and SQL are refused then, because the
-        outcome of an unrelated message would commit or drop their effects.
+        """Whether the running code belongs to the current message.
+
+        False while the handler is imported, and in background work: tasks and timers that this message hasn't started.
+        Publishing and SQL are refused then, because the outcome of an unrelated message would commit or drop their
+        effects.
         """
         return owners.is_own_work()
 

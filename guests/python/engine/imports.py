@@ -121,7 +121,10 @@ def can_use_snapshot(name: str) -> bool:
 
 
 def is_changed(variable: str) -> bool:
-    """Whether the instance has this variable, with a value that means something else to libraries than none."""
+    """Whether the instance sets this variable, which was unset during the build.
+
+    A value from `DEFAULTS` doesn't count, because its library behaves as if the variable were unset.
+    """
     return variable in os.environ and os.environ[variable] != DEFAULTS.get(variable)
 
 

@@ -23,7 +23,7 @@ from ..platform import exchange, tcp, threads
 from . import errors, event_loop, owners, tasks
 from .event_loop import instance_loop as loop
 
-#: Limits `run_ready`, because each step may schedule another.
+#: Limits `run_ready`. Each callback may schedule another, so it might otherwise never end.
 MAX_READY_ROUNDS = 1000
 #: How many seconds a call waits for requests that needn't finish: background requests, and any request if the outcome
 #: isn't an ack.
@@ -40,7 +40,7 @@ DEADLINE_MARGIN = 0.25
 
 #: The time of the next timer, as we have last reported it to the host.
 _reported_due = None
-#: For each server whose background GET was cut off, when calls wait for such requests again.
+#: For each server whose background GET was cut off, the time at which its `LONG_POLL_SECONDS` end.
 _long_poll_ends = {}
 _is_last_call = False
 
@@ -142,7 +142,7 @@ def is_reply_owed() -> bool:
 
 
 def end_call():
-    """Ends what the host doesn't keep between calls. Timers and tasks stay."""
+    """Closes the HTTP requests, which can't outlast a call, and reports failed work. Timers and tasks stay."""
     # `close_all` below cuts these requests off. The tasks that wait for them get their errors in the next call.
     for request in loop.list_background_requests():
         work.report_failure(f"a request to {request.server} was cut off, because no call could wait that long for it")

@@ -31,7 +31,11 @@ is_recording = False
 
 
 class Environment(type(os.environ)):
-    """The class of `os.environ` during the build. Changing the class also reaches code that already has the object."""
+    """The class of `os.environ` during the build.
+
+    We change the object's class instead of replacing the object, because some code may already have run
+    `from os import environ`.
+    """
 
     def __getitem__(self, name):
         for package in imports.running_packages():

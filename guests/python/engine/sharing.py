@@ -5,7 +5,7 @@ Instances share each of its pages until they write to that page. To change one b
 Python would write to most pages, for three reasons:
 
 - It changes an object's reference count at each use. So we make the objects *immortal*, as `None` is.
-- The garbage collector writes to every object that it visits. So we freeze them.
+- The garbage collector writes to every object that it visits. So we hide the objects from it, with `gc.freeze`.
 - New objects go into the *holes* that freed ones have left between the old. So we fill the small holes, and split the
   large ones.
 
@@ -22,8 +22,9 @@ from _immortal import count_pages, make_immortal
 
 #: `malloc` adds a header to each block, and rounds the sum up to a multiple of `ALIGNMENT`.
 ALIGNMENT, HEADER_SIZE = 16, 4
-#: A *filler* is a block that we allocate only to occupy a hole. Holes with room for two fillers of this maximum size
-#: stay free: they have whole pages for new objects, and filling them would waste too much of `limits.memory`.
+#: A *filler* is a block that we allocate only to occupy a hole. This is a filler's largest size. Holes of twice this
+#: size (4 KiB, one page) or more stay free: new objects can fill whole pages there, and fillers would waste too much of
+#: `limits.memory`.
 MAX_FILLER_SIZE = 2048
 #: A *divider* is a block that splits a large hole into *parts*.
 DIVIDER_SIZE = 8 * 1024
@@ -37,8 +38,8 @@ def share():
     make_all_immortal()
     gc.freeze()
 
-    # The next two calls free small objects that would otherwise be freed in an instance, and leave new holes there: the
-    # names in the cache of attributes, and the tuples, floats and so on that the interpreter keeps for reuse.
+    # The next two calls free the names in the cache of attributes, and the tuples, floats and so on that the
+    # interpreter keeps for reuse. If an instance freed them later, they would leave holes that we haven't filled.
     sys._clear_internal_caches()
     gc.collect()
 
@@ -81,7 +82,7 @@ def list_children(parent) -> list:
 
 
 def split_large_holes():
-    """Keeps short-lived objects from moving through megabytes of the snapshot.
+    """Keeps `malloc` from spreading short-lived objects over megabytes of the snapshot.
 
     Once `malloc` has started to cut small blocks from a hole, it prefers the rest of that hole to all free blocks that
     don't fit exactly. So each message would write to a few new pages, until the hole ends.

@@ -98,8 +98,9 @@ def try_import(statement: str, is_required: bool = False) -> dict | None:
     """
     imports.missed_modules.clear()
     try:
-        # The handler may expect an optional import to fail. unusable.py would replace the unusable modules below that
-        # import with placeholders, so that it succeeds. It doesn't do that inside a `try`, so we add one.
+        # The handler may rely on an optional import failing. But if the library imports a module that can't work here,
+        # unusable.py gives it a placeholder, and the import succeeds. unusable.py doesn't do that inside a `try`, so we
+        # add one.
         exec(statement if is_required else f"try: {statement}\nexcept ImportError: raise", {})
         return None
     except BaseException as error:

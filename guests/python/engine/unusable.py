@@ -1,12 +1,15 @@
 """Lets a library load although it imports something that can't work here, such as `fcntl` or a native package.
 
 Many libraries need such a module only for a feature that the handler never uses. So the import gives a `Placeholder`,
-which raises the import's error when it is used. That happens only if all of this is true:
+which raises the import's error when it is used. The names here call that *deferring* the error. An import gets a
+placeholder only if all of this is true:
 
 - The import is a statement at the top level of a library. The handler's own imports fail, so that the build reports
   them.
-- It imports from another package. A package can't work without its own native code.
-- It isn't *guarded*: no `try` or `with` surrounds it, or any call that has led to it. So libraries take their fallbacks.
+- The unusable module belongs to another package. If a library lacks its own native module, it can't work at all, so a
+  placeholder would only delay the error.
+- The import isn't *guarded*. It is guarded if it is inside `try` or `with`, or if one of the calls that led to it is.
+  A guarded import fails as usual, because the library may catch the error and use a fallback.
 
 A placeholder is never in `sys.modules`, so other imports of that module and `find_spec` still fail.
 """
@@ -91,7 +94,7 @@ class PartialModule:
 
 def import_or_defer(name, globals=None, locals=None, fromlist=(), level=0):
     """Replaces `__import__`, which runs import statements. `fromlist` has the names of `from name import …`."""
-    # `level` counts the dots of a relative import. Only at the top level are the local variables the global ones.
+    # `level` counts the dots of a relative import. `locals is globals` holds only at the top level of a module.
     if level or globals is None or locals is not globals:
         return original_import(name, globals, locals, fromlist, level)
 
@@ -160,7 +163,8 @@ def is_guarded(frame) -> bool:
     while entry := next((it for it in entries if it.start <= offset < it.end), None):
         if dis.opname[code.co_code[entry.target]] == "PUSH_EXC_INFO":
             return True
-        # Other entries only clean up and raise again, for example after an error in the body of `except`.
+        # The other entries of the exception table catch nothing. They only clean up and raise again, for example after
+        # an error in the body of `except`.
         offset = entry.target
     return False
 

@@ -25,8 +25,9 @@ from dataclasses import KW_ONLY, dataclass, field
 class RustModule:
     """A native module that maturin builds. build/compiled.py compiles it for WebAssembly.
 
-    Before you add one, check whether its import draws random numbers: they end up in the snapshot, so all instances
-    share them. The modules that we list today use random numbers only to seed their hash tables.
+    Before you add one, check whether its import draws random numbers: the build imports it once for all instances, so
+    they would all have the same numbers. The modules that we list today use random numbers only to seed their hash
+    tables.
     """
 
     module: str
@@ -50,7 +51,8 @@ class Patch:
     #: List several if the code has moved between versions. `*` stands for any text.
     modules: Sequence[str]
     _: KW_ONLY
-    #: What the function replaces or relies on, such as "def submit(". Submodules count too, but comments don't.
+    #: Pieces of code that the function replaces or relies on, such as "def submit(". The build searches `modules` and
+    #: their submodules for each, and ignores comment lines.
     find: Sequence[str] = ()
     #: Whether install.py calls the function instead, to change the modules' files.
     is_in_install: bool = False

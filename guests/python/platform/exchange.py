@@ -36,7 +36,8 @@ MAX_WHOLE_BODY = 64 * 1024
 #: The largest body of a short request. The host can write this much to its socket in one step. A larger upload could
 #: stall halfway and cause a read timeout, although the server doesn't have all of the request.
 MAX_SHORT_BODY = 16 * 1024
-#: How many seconds an unread request waits for an error, such as the reset of a connection that the host has reused.
+#: After we have sent an unread request, we wait this many seconds to see whether it fails. For example, the host may
+#: have reused a connection that the server has just closed.
 UNREAD_TIMEOUT = 0.25
 
 #: `wasi:http` refuses these headers in a streamed request. In a whole request, `client.start` would silently drop most
@@ -53,7 +54,7 @@ INVALID_REQUEST = "invalid method or URL; look for spaces and other special char
 
 SCHEMES = {"http": http.Scheme_Http(), "https": http.Scheme_Https()}
 
-#: False while the build makes the snapshot.
+#: False while `pumphouse build` runs this code to import the libraries. There is no host then.
 is_host_available = False
 
 #: The errors of unread requests. No library will see them, so `send_unread` raises them.
@@ -115,7 +116,7 @@ class Exchange:
         return OSError(errno.EINVAL, f"a header for {self.server} has an invalid character")
 
     def send(self, data: bytes, is_last: bool):
-        """Adds a part of the body. Drops it if the request has ended early."""
+        """Adds a part of the body. Discards it if the request has ended early."""
         self._is_body_complete = is_last
         if not self._is_started:
             self._pieces.append(data)
@@ -422,7 +423,8 @@ def to_milliseconds(timeout: float | None) -> int:
 def to_error(code, method: str, server: str) -> OSError:
     """Returns the exception that a socket would raise, because libraries decide by its class whether they retry.
 
-    `code` is the host's `error-code`. We add `is_unsent`, which tells a patch that the server got nothing.
+    `code` is the host's `error-code`. We add `is_unsent`, which tells our patches in ../libraries that the server got
+    nothing.
     """
     name = type(code).__name__.removeprefix("ErrorCode_")
     kind, number, problem = ERRORS.get(name, (ConnectionError, errno.EIO, f"failed: {name}"))
@@ -438,7 +440,7 @@ def to_error(code, method: str, server: str) -> OSError:
 
 
 def looks_private(server: str) -> bool:
-    # Few handlers need these modules, so they stay out of the snapshot.
+    # Few handlers need these modules, so we import them only here, which keeps them out of every instance's memory.
     from ipaddress import ip_address
     from urllib.parse import urlsplit
 

@@ -55,6 +55,7 @@ class Socket:
         if self.type != socket.SOCK_STREAM or isinstance(address, (str, bytes)):
             refuse()
         if not exchange.is_host_available:
+            # A library connects while the build imports it. That may work in an instance, so each imports it again.
             imports.depend_on_instance()
             raise OSError(errno.ENETDOWN, "there is no network during the build")
         if self._closed:

@@ -40,6 +40,7 @@ host_name = "pumphouse"
 
 
 def gethostname() -> str:
+    # A library that asks during the build would keep the build's name. This makes every instance import it again.
     imports.depend_on_instance()
     return host_name
 

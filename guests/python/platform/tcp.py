@@ -45,8 +45,8 @@ class Stream:
     _is_unverified = False
     #: Whether the client has connected or written, and the server has sent nothing since.
     expects_input = True
-    #: The time, on the monotonic clock, after which the end of a call no longer waits for that input.
-    #: engine/life_cycle.py sets it when it first waits.
+    #: Before a call ends, engine/life_cycle.py waits a while for that input. When it starts to wait, it stores here the
+    #: time at which it gives up, on the monotonic clock.
     silence_end = None
     #: The asyncio task that has connected or written last, or None if that happened outside of a task.
     writer = None

@@ -29,8 +29,9 @@ deferred = deque()
 #: while that code may hold a lock which a deferred function needs.
 may_yield = True
 
-#: An entry for each piece of suspended code on the stack. The entry is a function that returns when that code would
-#: continue if there were threads, on the monotonic clock. It returns 0 if the code could continue now.
+#: An entry for each piece of suspended code on the stack. The entry is a function. Its result is the time, on the
+#: monotonic clock, at which that code would continue if there were threads. The result is 0 if the code could continue
+#: now.
 _suspended = []
 #: The executor of each task that has started, but hasn't ended.
 _running = []
@@ -114,8 +115,8 @@ def submit(self, function, /, *args, **kwargs):
 
     task = Task(self, function, args, kwargs)
     if _suspended:
-        # A task submits another, which we run immediately. In a download, each submitted task has a part of the file,
-        # and deferring them would pile those parts up in memory.
+        # The caller is itself a deferred function, so we run the new task immediately. In boto3's downloads, a task
+        # submits another task for each part of the file. Deferring those would pile the parts up in memory.
         with suspended(lambda: 0):
             task()
     else:
@@ -229,8 +230,9 @@ def wait_for_deferred(condition, end: float) -> bool:
     condition._waiters.append(waiter)
     state = condition._release_save()
     try:
-        # If this wait is inside a task, we record no time at which it ends. Workers often wait with a timeout on an
-        # empty queue. Each runs the next worker here, whose own wait would otherwise count as a deadlock (see `wait`).
+        # Inside a task, we record this wait as if it had no timeout. Suppose that two tasks each poll an empty queue
+        # with a timeout. The first runs the second here. If we recorded the first's timeout, `wait` would see that it
+        # ends before the second's, and would report a deadlock.
         end = math.inf if _running else end
         with suspended(lambda: end if waiter.locked() else 0):
             while waiter.locked() and (function := next(filter(has_free_worker, deferred), None)):

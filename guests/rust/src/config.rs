@@ -129,6 +129,7 @@ mod tests {
     #[test]
     fn a_name_that_nobody_set_is_none() {
         set_for_test("a", "1");
+        // Each test runs on its own thread, so another thread stands for another test.
         assert_eq!(std::thread::spawn(|| get("a")).join().unwrap(), Ok(None));
         assert_eq!(get("c"), Ok(None));
     }

@@ -19,7 +19,7 @@ use crate::Failure;
 
 /// The host ends a handler that passes it more than this in one call.
 const MAX_REQUEST_BYTES: usize = 1024 * 1024;
-/// What the host counts for a header in addition to its name and value, rounded up.
+/// The bytes that each header adds to that size, apart from its name and value. Rounded up.
 const HEADER_OVERHEAD: usize = 64;
 
 /// Sends a request and waits for the whole response. Unpacks gzip. Doesn't follow redirects.
@@ -115,7 +115,7 @@ impl Response {
         Self { status, headers: Vec::new(), body: body.into() }
     }
 
-    /// Returns the first header with this name, in upper or lower case.
+    /// Returns the first header with this name, ignoring case.
     pub fn header(&self, name: &str) -> Option<&str> {
         let header = self.headers.iter().find(|(key, _)| key.eq_ignore_ascii_case(name));
         header.map(|(_, value)| value.as_str())

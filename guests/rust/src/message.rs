@@ -65,7 +65,7 @@ impl Message {
         })
     }
 
-    /// Returns the first header with this name. Upper and lower case differ.
+    /// Returns the first header with this name. The name is case-sensitive.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
     }

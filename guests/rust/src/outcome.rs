@@ -29,7 +29,8 @@ pub enum Outcome {
 /// Why a message is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Reason {
-    /// The message is invalid. It goes to `invalid_message`, or to `dead_letter` if there is none.
+    /// The message is invalid. It goes to the subscription's `invalid_message`, or to `dead_letter`
+    /// if that isn't set.
     Unacceptable,
 
     /// Handling the message failed and another try won't help. It goes to `dead_letter`.

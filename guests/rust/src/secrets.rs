@@ -63,6 +63,7 @@ mod tests {
         assert_eq!(get("token").as_deref(), Some("1"));
         assert_eq!(get("other"), None);
         assert!(format!("{:?}", secret("other")).contains("secrets::set_for_test"));
+        // Each test runs on its own thread, so another thread stands for another test.
         assert_eq!(std::thread::spawn(|| get("token")).join().unwrap(), None);
     }
 }

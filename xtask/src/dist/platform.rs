@@ -113,6 +113,7 @@ mod tests {
     fn the_tag_names_the_oldest_system_that_can_run_the_program() {
         assert_eq!(linux_tag(LINUX).unwrap(), "manylinux_2_34");
         assert_eq!(macos_tag(MACOS).unwrap(), "macosx_11_0");
+        // This name has no version number, so we can't tell which glibc the program needs.
         assert!(linux_tag(&format!("{LINUX} 0x00fd0e42 0x00 05 GLIBC_ABI_DT_RELR")).is_err());
     }
 

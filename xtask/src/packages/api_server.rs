@@ -50,7 +50,9 @@ pub(super) fn apply_manifests(folder: &Path) -> Result<Manifests> {
         Ok(check(&mut kubectl(&["get", "--raw=/readyz"])).is_ok())
     })?;
 
-    // `enforce` would check only pods, not a Deployment's template.
+    // Check the manifests against Kubernetes' security policy `restricted`. We use the mode `warn`
+    // and fail on warnings, because the mode `enforce` checks only pods, not a Deployment's
+    // template.
     let policy = "pod-security.kubernetes.io/warn=restricted";
     check(&mut kubectl(&["create", "namespace", "test"]))?;
     check(&mut kubectl(&["label", "namespace", "test", policy]))?;

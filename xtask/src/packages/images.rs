@@ -42,7 +42,8 @@ impl BaseImages {
             Self::StandIns { .. } => vec![
                 format!("BUILD_IMAGE={}", stand_in("build")),
                 format!("RUNTIME_IMAGE={}", stand_in("runtime")),
-                // Keeps the copied program out of the target folder that real builds reuse.
+                // The stand-in for cargo copies `program` into the target folder, which Docker
+                // caches. A separate cache keeps real builds from finding it there.
                 format!("BUILDKIT_CACHE_MOUNT_NS={PROJECT}"),
             ],
         }

@@ -36,8 +36,9 @@ pub(super) fn test(manifests: &Manifests, folder: &Path) -> Result<()> {
     query("CREATE TABLE load AS SELECT 0 AS sent, true AS is_on")?;
     check(&mut psql(&["--detach"], "queues", include_str!("load.sql")))?;
     old.wait_for_log("Hello, ")?;
+    // The second version is the test handler `conformance`, which does what a message's `do` says.
     client.deploy("acme/orders", "conformance")?;
-    // Only the second version logs the delivery count.
+    // Only the second version logs the delivery count, so this text shows that it has taken over.
     old.wait_for_log(" count=0 ")?;
     println!("ok: a handler is deployed over TLS, and replaced under load");
 
@@ -82,6 +83,8 @@ fn write_secrets(sources: &Path) -> Result<PathBuf> {
     Ok(certificate)
 }
 
+/// Checks that the sandbox enforces a memory limit, and that the tenants' processes (the workers)
+/// are confined.
 fn check_walls(pod: &Pod, client: &Client) -> Result<()> {
     client.deploy("hostile/attacks", "conformance")?;
     client.publish("attacks", &json!({ "do": "memory" }))?;

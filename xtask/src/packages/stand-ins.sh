@@ -43,6 +43,7 @@ finish_image() {
 }
 
 begin_image
+# The image for building has a fake cargo, which copies PROGRAM instead of compiling.
 add_programs /bin/{sh,cp,mkdir}
 install "$program" "$root/finished-program"
 install /dev/stdin "$root/bin/cargo" <<'END'

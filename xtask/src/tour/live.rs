@@ -73,6 +73,8 @@ fn order_id(number: u64) -> String {
 
 fn order(number: u64) -> String {
     let id = order_id(number);
+    // Of 1,000 orders, the handler rejects one because it is empty, and defers one that isn't in
+    // stock.
     let order = match number % 1_000 {
         3 => json!({ "id": id, "quantity": 0 }),
         20 => json!({ "id": id, "quantity": 1, "available_in": 5 }),
@@ -83,6 +85,8 @@ fn order(number: u64) -> String {
 
 fn invoice(number: u64) -> String {
     let (order, amount) = (order_id(number), 5 + number * 37 % 240);
+    // Of 500 invoices, three lack a currency. The handler fails on those, so they become dead
+    // letters.
     let invoice = match number % 500 {
         1 | 8 | 14 => json!({ "order": order, "amount": amount }),
         _ => json!({ "order": order, "amount": amount, "currency": "EUR" }),

@@ -13,7 +13,7 @@ use super::host::Host;
 const UNDER_LOAD: usize = 400;
 /// Number of unfinished messages when the host is killed.
 const KILLED: usize = 50;
-/// Number of the neighbour's orders during each attempt of the untrusted tenant.
+/// Number of orders that the tenant `acme` gets during each attack by the untrusted tenant.
 const ORDERS_PER_ATTEMPT: u64 = 25;
 
 /// The file with a secret of the tenant `acme`, as the configuration names it.
@@ -103,7 +103,8 @@ fn faults(host: &Host) -> Result<()> {
     }
     let faults = host.logged("handler failed")?;
     let mut kinds = BTreeSet::from_iter(faults.iter().filter_map(|line| line["fault"].as_str()));
-    // On a busy machine, a call can reach its deadline while it waits for a processor.
+    // Ignore `starved`. It means that a call reached its deadline while it waited for a processor,
+    // which can happen on a busy machine.
     kinds.remove("starved");
     ensure!(kinds == BTreeSet::from(["deadline", "trap"]), "the faults were {kinds:?}");
     host.publish("orders", r#"{"id":"A-2","quantity":1}"#)?;
@@ -209,6 +210,7 @@ fn swap(host: &Host) -> Result<()> {
 fn kill(host: &mut Host) -> Result<()> {
     title("the host is killed (SIGKILL) with messages in progress, and started again");
     let before: BTreeSet<String> = ids(host)?;
+    // The handler defers the message `once` for two seconds, so these are unfinished at the kill.
     host.publish_lines("retries", &"once\n".repeat(KILLED))?;
     host.kill()?;
     println!(
@@ -222,6 +224,7 @@ fn kill(host: &mut Host) -> Result<()> {
         KILLED.saturating_sub(after.len())
     );
     ensure!(after.len() == KILLED, "{} of {KILLED} were handled", after.len());
+    // The one dead letter is from the step `deferral`.
     ensure!(
         host.peek("retries-dead-letter")?.len() == 1,
         "a message was rejected because of the kill"

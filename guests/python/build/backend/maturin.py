@@ -10,7 +10,7 @@ import sys
 
 def build_wheel(*_arguments, **_options):
     destination = os.environ["PUMPHOUSE_SOURCE_FOLDER"]
-    # This folder is in uv's cache, so a real build may have left its results here.
+    # The current folder is in uv's cache, where the real maturin may have left its results in `target`. Skip those.
     shutil.copytree(".", f"{destination}.partial", ignore=lambda folder, _: ["target"] if folder == "." else [])
     os.rename(f"{destination}.partial", destination)
     sys.exit("Pumphouse needs only the source")

@@ -23,7 +23,9 @@ PROVIDED = {
 
 
 def service_names(node: ast.AST) -> list[str]:
-    """Returns `["s3"]` for a call such as `boto3.client("s3")`, so that the snapshot can load that service."""
+    """Returns `["s3"]` for a call such as `boto3.client("s3")`, so that patches.py can load that service's description
+    during the build.
+    """
     if not isinstance(node, ast.Call):
         return []
     if getattr(node.func, "attr", getattr(node.func, "id", "")) not in ("client", "resource", "create_client"):

@@ -1,4 +1,7 @@
-"""Loads botocore's descriptions of AWS into the snapshot. Otherwise every instance would parse megabytes of JSON."""
+"""Loads botocore's descriptions of AWS into the snapshot. Otherwise every instance would parse megabytes of JSON.
+
+The *snapshot* is the interpreter's memory at the end of the build. Every instance starts from it.
+"""
 
 import contextlib
 import os

@@ -1,6 +1,7 @@
 """Refuses the clients of brokers.
 
-They can't work even with a socket, because an idle instance reads nothing and answers no heartbeat.
+They can't work even with a socket, because a handler's code doesn't run between messages. The client would then read
+nothing, and answer none of the broker's heartbeats.
 """
 
 from .. import Library

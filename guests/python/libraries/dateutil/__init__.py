@@ -1,6 +1,7 @@
 """python-dateutil reads the current year at import.
 
-That would normally make every instance import it again. With patches.py, instances can use the build's copy.
+The build imports libraries once for all instances. A library that reads the clock then would keep the build's time, so
+normally every instance must import it again. patches.py avoids that, and corrects the year in each instance.
 """
 
 from .. import Library

@@ -1,6 +1,7 @@
 """Lets Elastic APM send its events without a thread.
 
-A handler can't start threads. The agent ignores that error, and would wait ten seconds after each message.
+In a handler, starting a thread raises an error. The agent ignores that error, and would wait ten seconds after each
+message.
 """
 
 import os

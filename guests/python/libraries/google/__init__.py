@@ -58,8 +58,8 @@ LIBRARY = Library(
         ],
         "google-cloud-secret-manager": [USE_REST],
     },
-    # Google advises importing its libraries inside of functions. Loading them from files is slow, so the build imports
-    # even those into its snapshot.
+    # Google advises importing its libraries inside of functions. Loading them from files is slow, so the build runs
+    # even those imports in advance. It stores the result in a snapshot, from which every instance starts.
     large_namespaces=["google"],
     late_imports={
         "google.auth": [
@@ -69,8 +69,8 @@ LIBRARY = Library(
         ],
         "google.cloud.storage": ["import google_crc32c"],
     },
-    # This module reads the date at import, but only for a warning. Without this entry, every instance would import all
-    # of Google's libraries again instead of using the build's snapshot.
+    # If a module reads the date at import, every instance normally imports its library again instead of using the
+    # snapshot. This module needs the date only for a warning, so the build's date is good enough.
     harmless_modules=["google.api_core._python_version_support"],
     # These are the values that google-auth would use anyway. `grants.google_service_account` sets GCE_METADATA_HOST to
     # its value here, and that must not make every instance import google-auth again.

@@ -113,9 +113,9 @@ def patch_rest_streams(rest_streaming):
 
 
 def patch_metadata(metadata):
-    """Tells google-auth whether there is a metadata server, which it would otherwise look for for several seconds.
+    """Tells google-auth whether there is a metadata server. Otherwise it would spend several seconds looking for one.
 
-    There is one if the handler has `grants.google_service_account`, which sets this variable.
+    There is one if the handler has `grants.google_service_account`, which sets GCE_METADATA_HOST.
     """
     metadata.ping = lambda *_arguments, **_options: "GCE_METADATA_HOST" in os.environ
 

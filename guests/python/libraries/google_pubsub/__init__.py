@@ -18,7 +18,7 @@ LIBRARY = Library(
             Patch("patch_subscriber", ["google.cloud.pubsub_v1.subscriber.client"], find=["def subscribe("]),
         ]
     },
-    # These modules draw a UUID at import, but only as a marker that instances may share. Without this entry, every
-    # instance would import all of Google's libraries again instead of using the build's snapshot.
+    # The build imports libraries once for all instances. If a module draws a random number then, every instance
+    # normally imports its library again. These modules draw a UUID only as a marker, which instances may share.
     harmless_modules=["google.cloud.pubsub_v1.futures", "google.cloud.pubsub_v1.subscriber._protocol.helper_threads"],
 )

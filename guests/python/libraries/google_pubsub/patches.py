@@ -16,7 +16,8 @@ from ...engine.unusable import PartialModule
 from ...platform import threads
 from .. import Hooks
 
-#: The futures of this call whose outcome the handler hasn't read. It is a dict to keep their order.
+#: The futures that `publish` has returned in this call, and whose result the handler hasn't read. It is a dict to keep
+#: their order.
 unread = {}
 #: The client, topic and ordering key of each message in this call.
 destinations = set()
@@ -60,7 +61,7 @@ def report_background_failure(future):
 
 def defer_threads(module):
     module.threading = PartialModule(threading, {"Thread": threads.DeferredThread})
-    # A thread sleeps to let its batch fill. Deferring it has the same effect.
+    # The client's thread sleeps so that its batch can fill. A deferred thread runs late anyway, so we skip the sleep.
     module.time = PartialModule(time, {"sleep": lambda _seconds: None})
 
 
@@ -132,7 +133,8 @@ def patch_futures(module):
                 try:
                     callback(future)
                 except Exception:
-                    # A callback that only calls `result()` hasn't handled the failure.
+                    # The callback may have called `result()`, which marks the future as read, without catching the
+                    # error. Then nothing has handled the failure.
                     unread[self] = None
                     logging.exception("callback of a publish failed")
 

@@ -13,7 +13,8 @@ def patch_discovery_cache(cache):
 
 
 def skip_schema_documentation(schema):
-    """Skips the examples for docstrings. Each call such as `service.spreadsheets()` would generate megabytes of
-    them.
+    """Keeps the client from generating the examples in its methods' docstrings.
+
+    Each call such as `service.spreadsheets()` would generate megabytes of them.
     """
     schema.Schemas.prettyPrintByName = schema.Schemas.prettyPrintSchema = lambda _self, _schema: ""

@@ -9,7 +9,8 @@ LIBRARY = Library(
             Patch(
                 "patch_httpcore",
                 ["httpcore"],
-                # The first text is in `__all__`. Early releases have that class, but don't export it.
+                # The quotes make the first text match the entry in `__all__`. Early releases have the class
+                # `AsyncNetworkStream` too, but don't export it.
                 find=['"AsyncNetworkStream",', "class AutoBackend", "def connect_tcp(", "def map_exceptions("],
             ),
         ]

@@ -4,7 +4,8 @@ from .. import Library
 
 LIBRARY = Library(
     tested={"opentelemetry-api": "1.46.2"},
-    # This module draws UUIDs at import, but only as markers that instances may share. Without this entry, every
-    # instance would import all of Google's libraries again instead of using the build's snapshot.
+    # The build imports libraries once for all instances. If a module draws a random number then, every instance
+    # normally imports its library again, and those that depend on it, such as Google's. This module draws UUIDs only as
+    # markers, which instances may share.
     harmless_modules=["opentelemetry.context"],
 )

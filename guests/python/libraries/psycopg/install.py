@@ -35,7 +35,11 @@ def replace(lines: list[str], code: Code, copies: set[str]) -> tuple[list[str], 
 
 
 def with_drivers(lines: list[str], code: Code, copies: set[str]) -> list[str]:
-    """Puts our releases into the lines of a requirements file. Imports count too: a Lambda layer may have the driver."""
+    """Puts our releases into the lines of a requirements file.
+
+    We also add a driver that the handler only imports. On Lambda, it may have come from a layer, so that the project
+    doesn't list it.
+    """
     imported = {package_name(it.package) for it in code.imports} & REPLACED.keys()
     names = {*map(package_name, lines), *imported, *map(package_of, copies)}
     drivers = {driver for name in names for driver in REPLACED.get(name, [])}

@@ -1,4 +1,6 @@
-"""Lets pydantic 1 run on Python 3.14, which it supports only from 1.10.26. pydantic 2.12 has 1.10.21 as `pydantic.v1`.
+"""Lets releases of pydantic 1 before 1.10.26 run on Python 3.14.
+
+pydantic 2.12 needs this too, because it contains 1.10.21 as `pydantic.v1`.
 
 Python 3.14 evaluates a class's annotations only on request. An older pydantic doesn't ask, so its models would have
 no fields: they would accept every message, and drop its data.

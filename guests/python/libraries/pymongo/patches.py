@@ -42,7 +42,7 @@ def run_housekeeping():
 
 
 class ServerChecker:
-    """Replaces the condition on which an operation waits for the monitors."""
+    """Replaces the `threading.Condition` on which an operation waits for the monitors, and does their work instead."""
 
     def __init__(self, topology):
         self._topology = weakref.proxy(topology)

@@ -1,6 +1,6 @@
 """Lets Sentry send its events without a thread.
 
-A handler can't start threads. Sentry ignores that error, and would send nothing.
+In a handler, starting a thread raises an error. Sentry ignores that error, and would send nothing.
 """
 
 import logging

@@ -19,7 +19,8 @@ def patch_dialects(common):
 
     class Dialect(common._PGDialect_common_psycopg):
         """The original asks the server for facts such as its version when it first connects. Every instance would pay
-        for that, and `engine.connect()` would fail while the handler is imported. So we ask when a fact is needed.
+        for that. And `engine.connect()` would fail while the handler is imported, because no statement can run then. So
+        we ask only when a fact is needed.
         """
 
         #: The connection string's parts, once the engine has connected.

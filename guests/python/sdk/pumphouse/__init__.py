@@ -145,8 +145,9 @@ def answer(handle: Callable, message: Message) -> Outcome:
 def answer_batch(handle_batch: Callable, messages: Sequence[Message]) -> list[Outcome]:
     """Calls a handler for batches, which may be async, and returns an outcome for each message.
 
-    The handler returns one outcome for all messages, or a list with one for each. With several messages, every
-    exception means that it has failed, and so does a single Reject. Pumphouse then passes it each message alone.
+    The handler returns one outcome for all messages, or a list with one for each. If there are several messages, the
+    call fails if the handler raises any exception, or returns one Reject for all of them. Pumphouse then calls the
+    handler with each message alone.
     """
     try:
         # Outcomes are matched to messages by position. We pass a tuple, so that the handler can't sort the messages.
@@ -313,7 +314,7 @@ class Response:
     headers: list[tuple[str, str]] = field(default_factory=list)
 
     def header(self, name: str) -> str | None:
-        """Returns the first header with this name in any case."""
+        """Returns the first header with this name, ignoring case."""
         return next((value for found, value in self.headers if found == name.lower()), None)
 
     def text(self) -> str:

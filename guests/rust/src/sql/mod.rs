@@ -112,7 +112,8 @@ pub fn execute(statement: &str, parameters: &[&dyn ToSql]) -> Result<u64, Error>
 ///
 /// # Errors
 ///
-/// Returns the function's error. Also fails if the function has ignored a refused statement.
+/// Returns the function's error. Also fails if the function returns `Ok` after ignoring an error
+/// from the server, because the transaction has failed then.
 pub fn savepoint<T, E: From<Error>>(work: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
     // A name refers to the newest savepoint that has it, so nested savepoints can share one name.
     const RELEASE: &str = "RELEASE SAVEPOINT pumphouse_sdk";

@@ -13,7 +13,8 @@
 //! # Ok::<(), std::io::Error>(())
 //! ```
 //!
-//! Writes happen immediately, and again if the message is retried.
+//! Bytes are sent immediately, without waiting for the handler's outcome. If the message is
+//! retried, the handler sends them again.
 //!
 //! With `reuse_instances = true`, a stream in a global variable stays open between messages. The
 //! server may close it meanwhile, so check [`TcpStream::is_reusable`] first. After a failed call,

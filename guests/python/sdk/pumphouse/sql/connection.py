@@ -160,7 +160,7 @@ class Connection:
                 transaction = self._transaction = manual.Transaction(self.autocommit)
             elif match and match["commit"] and not match["chain"]:
                 # psycopg commits by sending COMMIT as a statement. After any failed statement, the host would answer
-                # that with an error. `commit` raises only if changes are lost.
+                # that COMMIT with an error. So we call `commit` instead, which raises only if changes are lost.
                 self.commit()
                 return None
             return transaction.run(statement, parameters)

@@ -10,8 +10,8 @@ rollback would undo. Only opening a segment and rolling back cost a round trip; 
     b.execute(second)  SAVEPOINT pumphouse_1, second    a segment of b's transaction
     b.rollback()       ROLLBACK TO pumphouse_1
 
-The server can only undo everything after a savepoint. If `a` rolled back after `second`, it would silently undo b's
-change too. We raise an error instead, and the call fails.
+The server can only undo everything after a savepoint. If `a` didn't commit, and rolled back after `second`, it would
+silently undo b's change too. We raise an error instead, and the call fails.
 """
 
 import re
@@ -26,8 +26,9 @@ from .parameters import Parameter
 from .settings import ROLES, parse_change
 from .types import TEXT
 
-#: The server holds a lock for each open savepoint, so they must not pile up. To save round trips, we wait until this
-#: many can be joined, and release them with one statement.
+#: The server holds a lock for each open savepoint, so they must not pile up. Releasing savepoints *joins* their
+#: segments into one. To save round trips, we wait until this many segments can be joined, and do that with one
+#: statement.
 RELEASE_BATCH = 32
 
 #: The words by which a `SELECT` changes or locks something. We miss changes that a function in the database makes.
@@ -130,7 +131,8 @@ class Transaction:
 
         #: The savepoints that the user has named, each with the number of its first segment.
         self.named: list[tuple[str, int]] = []
-        #: The values that `SET LOCAL` has replaced. The server would restore them only at the end of the call.
+        #: The values that `SET LOCAL` has replaced. The server would restore them only at the end of the call, so
+        #: `commit` restores them.
         self.replaced_settings: dict[str, str | None] = {}
         self.has_ended = False
         self.has_failed = False

@@ -2,7 +2,8 @@
 
 The host signs and verifies. It answers "invalid" also if it doesn't support a key or an algorithm. That would be a
 wrong result for a valid token, so these classes check first, and raise `UnsupportedAlgorithm`. They raise it when a key
-is used, and not when it is loaded: one unsupported key in a published set must not make the others unusable.
+is used, and not when it is loaded: one unsupported key in a provider's key set (JWKS) must not make the others
+unusable.
 """
 
 from dataclasses import dataclass

@@ -78,7 +78,7 @@ class connection:
         self.notices = []
 
         self._autocommit, self._isolation_level, self._readonly, self._deferrable = False, None, None, None
-        #: The number of the call in which we sent BEGIN. A transaction ends with its call.
+        #: The number of the handler's call in which we sent BEGIN. The transaction ends when that call ends.
         self._begun_in = None
         self._is_entered = False
 

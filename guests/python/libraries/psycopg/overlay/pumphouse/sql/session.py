@@ -188,7 +188,8 @@ class Session:
         elif Session.call.options != self.options:
             raise NotSupportedError("the connections of a call share one session, so they must have the same `options`")
 
-        # A program that copies rows to a second database would silently write to the first.
+        # Every connection goes to the granted database, whatever its `dbname`. Without this check, a program that
+        # copies rows to a second database would silently write them to the first.
         dbname, first = self.parameters.get("dbname"), Session.call.dbname
         if dbname and first and dbname != first:
             raise NotSupportedError(f"a handler has one database, but its connections name {first} and {dbname}")
