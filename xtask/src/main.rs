@@ -48,14 +48,17 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   browser [ARGUMENT...]    run only the tests of the web UI; the arguments are Playwright's
   conformance [GROUP...]   run all trials of the conformance suite, not only a sample, and write docs/results/conformance.md
   conformance --cloud sqs|pubsub [FILTER] [--list]
-                           run the suite in your cloud account, on temporary resources; tried only on emulators
-                           `--list` only prints the permissions and the trials
-  libraries [NAME]         run all libraries, or the projects with such a name, and write docs/results/libraries.md
+                           run the suite in your cloud account, on temporary resources;
+                           `--list` only prints the permissions and the trials;
+                           we have tested this command only against emulators, never in a real account
+  libraries [NAME]         test third-party libraries in handlers, and write docs/results/libraries.md;
+                           NAME runs only the projects in tests/libraries whose names contain it
   libraries --newest [NAME]
-                           run copies of those projects with the newest versions of their dependencies
+                           test copies of those projects with the newest versions of their dependencies
   runtimes [--write] [NAME]
-                           compare handlers with Node, CPython and Go, in all projects or those with such a name;
-                           `--write` accepts the verdicts, and updates docs/results/runtimes.md
+                           check that code behaves in a handler as it does in Node, CPython and Go;
+                           NAME runs only the projects whose names contain it;
+                           `--write` saves the results as the expected ones, in docs/results/runtimes.md
   bench                    run most benchmarks and print their tables
   bench effects|ledger-batches|sqs|pubsub|rocketmq|pgmq|rabbitmq|kafka [--quick] [--write]
                            compare a host with hand-written Rust consumers
@@ -68,17 +71,20 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            compare a host with and without a process for each tenant
   bench backlog [ROW...] [--quick] [--write]
                            compare the cost of a message in a short queue and in a long one
-  bench chart              draw the README's chart from docs/results/benchmarks.md; `--write` also does that
-  hostile [NAME|--missing] measure the hostile guests, or those with such a name or without figures,
-                           and write docs/results/hostile.md
+  bench chart              draw the README's chart from docs/results/benchmarks.md;
+                           the other `bench` commands redraw it too, if you pass `--write`
+  hostile [NAME|--missing] measure the attacks of hostile handlers, and write docs/results/hostile.md;
+                           NAME measures only the attacks whose names contain it;
+                           `--missing` measures only those that have no figures on that page yet
   random [--runs N] [--seed N] [--with TAG,...] [--messages N] [--jobs N]
                            check that no message is lost, with random features, faults and commands;
                            see tests/e2e/tests/random/README.md
   memory [--seconds N]     attack hosts that have 512 MiB and 1 GiB of memory, for two minutes each;
                            needs Kafka, and root for a cgroup
   idle [--seconds N]       check that ten idle minutes log nothing and delay nothing, on every broker
-  packages                 test the image, Compose and the Kubernetes manifests; needs a local Docker engine
-                           without a registry, set PUMPHOUSE_BINARY to a finished program, for stand-in base images
+  packages                 test the image, Compose and the Kubernetes manifests; needs a local Docker engine;
+                           if you can't pull base images, set PUMPHOUSE_BINARY to a pumphouse program that you have built,
+                           and the test makes substitutes for them from this machine's files
   fuzz [TARGET] [--seconds N]
                            fuzz with coverage; needs a nightly toolchain and cargo-fuzz
 ";

@@ -106,8 +106,8 @@ class Library:
     large_namespaces: Sequence[str] = ()
     #: For a module, the import statements that it runs only when it first needs them. The snapshot gets those too.
     late_imports: dict[str, list[str]] = field(default_factory=dict)
-    #: Modules that read the clock or random numbers at import, but whose result all instances may share. Any other
-    #: module that does so makes each instance import its library again.
+    #: Modules that read the clock or random numbers at import, but whose result all instances may share. If any other
+    #: module reads them at import, each instance must import that module's library again.
     harmless_modules: Sequence[str] = ()
     #: Variables that the library reads at import, each with the value that has the same effect as leaving it unset. An
     #: instance with that value can still use the snapshot's copy of the library.

@@ -79,6 +79,7 @@ fn constraints() -> Value {
     let has_condition = conditions.map(|name| json!({ "required": [name] }));
     let is_true =
         |name: &str| json!({ "required": [name], "properties": { name: { "const": true } } });
+    // A request must say which dead letters it means: with `all`, or with a condition in `filter`.
     let selection = json!([
         is_true("all"),
         { "required": ["filter"], "properties": { "filter": is_true("duplicates") } },
@@ -87,6 +88,7 @@ fn constraints() -> Value {
     let one_id = json!({ "required": ["ids"], "properties": { "ids": { "maxItems": 1 } } });
 
     json!({
+        // A discard must also list the ids, unless it sets `unsaved` or `dry_run`.
         "DiscardRequest": {
             "allOf": [
                 { "anyOf": selection },
@@ -97,6 +99,7 @@ fn constraints() -> Value {
                 ] },
             ],
         },
+        // A redrive with a corrected body (`body_base64`) must select a single id.
         "RedriveRequest": {
             "properties": {
                 "body_base64": base64,

@@ -130,9 +130,9 @@ impl<'a> Redriver<'a> {
         self.context.catalog.target(subscription)?.pump
     }
 
-    /// The name of the subscription that gets the dead letter. That is the one in its metadata, if
-    /// it still exists, and otherwise `--to`. Without `--to`, the name of a removed subscription is
-    /// returned anyway, so that `check_target` reports it.
+    /// The name of the subscription that gets the dead letter: the subscription in its metadata if
+    /// that still exists, and otherwise `--to`. Without `--to`, the name of a removed subscription
+    /// is returned anyway, so that `check_target` reports it.
     fn subscription_for<'e>(&'e self, entry: &'e Entry) -> Result<&'e str, Unresolved> {
         let own = entry.subscription.as_deref();
         let existing = own.filter(|name| self.context.catalog.target(name).is_some());

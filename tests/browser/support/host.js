@@ -26,7 +26,7 @@ const CANARY_SECONDS = 900;
 
 /**
  * The port of the next host. It is below the ports that the Rust tests and outgoing connections use. Each host gets a
- * new port, because the port is part of its name.
+ * new port, because a host calls itself `MACHINE:PORT`, and hosts that share a store need different names.
  */
 let nextPort = 16_000;
 

@@ -50,8 +50,8 @@ export async function breakShop(host) {
   await host.waitForDeadLetters(46);
   await host.run(["pause", "shipping"]);
 
-  // The chart marks each deployment. Wait until the host has recorded them all. One that it recorded after `addHistory`
-  // would appear next to the invented one.
+  // The chart marks each deployment. Wait until the host has recorded them all. If it recorded a deployment after
+  // `addHistory`, the chart would show that deployment next to the invented one.
   await waitFor("every version is marked", async () => {
     const { deployments } = (await host.request("GET", "/v1/activity")).total;
     const versions = new Map(deployments.map((it) => [it.handler, it.version]));

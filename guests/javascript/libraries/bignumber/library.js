@@ -1,4 +1,4 @@
-// bignumber.js draws a random number while it loads. The build loads libraries ahead of time, but can't do so for one
+// bignumber.js draws a random number while it loads. The build loads libraries ahead of time, but can't load a library
 // that uses random numbers. Google's clients depend on bignumber.js, so without the patch every instance would have to
 // load those clients itself.
 import { GOOGLE_PACKAGE } from "../google-gax/plugins.js";

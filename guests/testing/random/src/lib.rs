@@ -178,7 +178,7 @@ fn write(body: &Body, call: &str) -> std::result::Result<(), sql::Error> {
 }
 
 /// Begins a manual transaction, and writes the row. After a deadlock (SQLSTATE `40P01`) it tries
-/// again, because the host doesn't do that for manual transactions.
+/// again, because the host doesn't retry manual transactions.
 fn begin_and_write(body: &Body, call: &str) -> Result<()> {
     loop {
         sql::execute("BEGIN", &[])?;

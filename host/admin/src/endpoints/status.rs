@@ -27,7 +27,8 @@ pub(crate) async fn health() -> Response {
 
 /// Says whether this host can work
 ///
-/// A broken subscription or handler doesn't change the answer. `/status` shows those.
+/// A starting host stays unready if all of its subscriptions have failed. Once it has been ready, a
+/// broken subscription or handler doesn't change the answer. `/status` shows those.
 #[utoipa::path(get, path = "/readyz", security(()), responses(
     (status = OK, description = "Ready", body = ReadinessStatus),
     (status = SERVICE_UNAVAILABLE, description = "Not ready", body = ReadinessStatus)))]
@@ -128,15 +129,17 @@ async fn set_paused(caller: &Caller, subscription: &str, is_paused: bool) -> Api
 
     let by = if caller.is_operator() { Actor::Operator } else { Actor::Tenant };
     let result = ports.subscriptions.set_paused(subscription, is_paused, by).await;
+    // `Ok(false)` means that the change was refused.
     if result == Ok(false) {
         let error = format!(
             "the operator has paused {subscription}, and only the operator can change that"
         );
         return Err(ApiError(StatusCode::CONFLICT, error));
     }
-    // If the store has failed, the change normally still applies on this host. But a tenant's
-    // resume doesn't: a tenant must not undo the operator's pause, and only the store knows who has
-    // paused. So in that case, return the error before the audit log records a change.
+    // `Err` means that the store has failed. The change then still applies on this host, so it goes
+    // into the audit log. The exception is a tenant's resume, which doesn't apply: a tenant must
+    // not undo the operator's pause, and only the store knows who has paused. So in that case,
+    // return the error before the audit log records a change.
     if by == Actor::Tenant && !is_paused {
         result.clone()?;
     }

@@ -21,6 +21,7 @@ export function DeadLetterList({ filter, status, jobs, onAction }) {
   const summary = useFiltered("v1/dead-letters/summary", filter);
   const { total, groups = [] } = summary.data ?? {};
   const group = filter.group && groups[0];
+  // If some dead letters name no handler, `needsTarget` makes a redrive ask where to send them.
   const selection = { filter, needsTarget: groups.some((group) => !group.handler) };
 
   const title = filter.group ? "Group of dead letters" : "List of dead letters";
@@ -83,10 +84,12 @@ function Pages({ filter, summary, onAction }) {
 }
 
 /**
- * A notice about the dead letters that the host has left off the page. It does that if their sender
- * may have forged the subscription or handler that they name.
+ * A notice about the dead letters that the host has left off the page. The host omits a dead letter
+ * if its sender may have forged the name of its subscription or handler.
  */
 function Omitted({ entries, withheld }) {
+  // `withheld` has the dead letters that can't be exported. Some of those are still on the page:
+  // the host only had no room to keep their messages.
   const omitted = Object.entries(withheld).filter(([id]) => entries.every((it) => it.id !== id));
   if (omitted.length === 0) return null;
 

@@ -135,9 +135,9 @@ impl AttributeRules {
     }
 
     /// Reverses [`encode`](Self::encode). If the message is a dead letter, restores its packed
-    /// headers. That is skipped unless `is_body_intact`, because the JSON may be at the end of the
-    /// body. Attributes are sorted by name, and packed headers follow them. The caller sets the
-    /// message's id and time.
+    /// headers. Their JSON may be at the end of the body, so they are restored only if
+    /// `is_body_intact`. Attributes are sorted by name, and packed headers follow them. The caller
+    /// sets the message's id and time.
     #[must_use]
     pub fn decode(
         &self,

@@ -38,8 +38,9 @@ impl StatementCache {
         Self { prepared: HashMap::new(), created_at: Instant::now() }
     }
 
-    /// Runs a statement. All requests are sent when the future is first polled, so the caller can
-    /// send its `COMMIT` without waiting for the answers.
+    /// Runs a statement, and may also prepare it for later calls. Both requests are sent when the
+    /// future is first polled. So the caller can pipeline: it can send its `COMMIT` right behind
+    /// them, without waiting for their answers.
     pub(crate) async fn query(
         &mut self,
         client: &Client,

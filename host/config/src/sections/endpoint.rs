@@ -87,7 +87,8 @@ fn read_one_broker<T>(
     for section in sections {
         let keys = table.table(section.key);
         let connection = section.select(&keys);
-        // Reads even if the connection is wrong, to check the other keys.
+        // If the key `connection` has a wrong value, such as an unknown name, read the table anyway
+        // with the default connection. That reports the mistakes in its other keys too.
         let result = read(section.broker, &keys, connection.unwrap_or(&section.default));
         if keys.exists() {
             results.push(connection.and(result));

@@ -1,6 +1,6 @@
 //! A file with what the host knew about the store when it last ran. With this file, a host can
-//! start while the store is unavailable. The host can also notice that the store has lost data, and
-//! doesn't mistake it for a new store.
+//! start while the store is unavailable. The host can also notice if the store has lost data.
+//! Without the file, an emptied store would look like a new one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};

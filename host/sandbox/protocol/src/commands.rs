@@ -148,8 +148,9 @@ pub struct CallData {
 /// What a call does with its instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purpose {
-    /// Passes the batch to the instance, which gets no further messages. The worker keeps the
-    /// instance only if the component supports `LastCall`.
+    /// Passes the batch to the instance, which gets no further messages. If the component supports
+    /// `LastCall`, the worker keeps the instance so that it can finish its background work.
+    /// Otherwise the worker drops it.
     HandleOnce,
     /// Passes the batch to the instance, and keeps the instance for the next call if it is healthy.
     HandleAndKeep,
@@ -261,7 +262,9 @@ impl InvocationData {
             count: self.count,
             event_source: self.event_source.map(Arc::new),
             lambda_metadata: self.lambda_metadata.map(Arc::new),
-            may_start_late: false, // the host has already chosen the instance
+            // Starting late means waiting for a busy instance to become idle. Only the supervisor
+            // does that, before it sends the call.
+            may_start_late: false,
             effects,
         }
     }

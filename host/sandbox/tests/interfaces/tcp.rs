@@ -45,8 +45,9 @@ impl EchoServer {
         server
     }
 
-    /// Describes a handler that may connect to this server. Each test uses a separate tenant, so
-    /// that other tests don't replace the process that runs its handler.
+    /// Describes a handler that may connect to this server. Each test uses a separate tenant,
+    /// because a tenant's handlers share one process. Unloading any of them replaces that process,
+    /// which would close the connections of other tests.
     fn spec(&self, tenant: &str, max_connections: usize) -> HandlerSpec {
         let rule = TcpRule::parse(&self.address).unwrap();
         let mut spec = HandlerSpec::new(format!("{tenant}/tcp"), guest("tcp"));
@@ -94,6 +95,7 @@ async fn a_connection_is_reused_and_its_bytes_count_for_each_call() {
 async fn a_call_without_an_ack_replaces_an_instance_that_has_connected() {
     let server = EchoServer::start().await;
     let handler = load(server.spec("replaced", 64)).await;
+    // The step `try` connects, and then always rejects the message.
     let connects = format!("try {}", server.address);
     for body in ["error", "defer", "close;error", "send unread;reject", connects.as_str()] {
         expect_ack(&handler, &format!("call 1;{}", server.ping(1))).await;
@@ -103,6 +105,8 @@ async fn a_call_without_an_ack_replaces_an_instance_that_has_connected() {
     expect_ack(&handler, "call 1").await;
 }
 
+/// Two kinds of failed calls don't replace the instance: those before it has connected to a granted
+/// server, and a later rejection that has written nothing.
 #[tokio::test]
 async fn an_instance_stays_before_it_connects_and_after_a_rejection_without_a_write() {
     let server = EchoServer::start().await;
@@ -114,6 +118,7 @@ async fn an_instance_stays_before_it_connects_and_after_a_rejection_without_a_wr
     assert_eq!((server.accepted.load(SeqCst), server.open()), (1, 1));
 }
 
+/// A connection closes if the handler traps, if its call is cancelled, or if its grant is removed.
 #[tokio::test]
 async fn connections_end_with_a_trap_a_cancellation_and_the_grant() {
     let server = EchoServer::start().await;

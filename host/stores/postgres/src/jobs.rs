@@ -13,7 +13,7 @@ use crate::parameter::{Parameter, to_bigint};
 ///
 /// Changes nothing and returns no row if the job has ended, or wasn't saved for `HOST_TIMEOUT`. A
 /// poll may already have reported such a job as ended, and neither a delayed save nor a host that
-/// was frozen may undo that.
+/// was frozen may make it look as if it still ran.
 const SAVE: &str = "
     WITH job AS (
         INSERT INTO pumphouse.jobs VALUES ($1, $2, $3, now())

@@ -58,6 +58,7 @@ pub(super) const SMTP_KIND: ServerKind = ServerKind {
     start: || Box::pin(start_for_command_line(&SMTP)),
 };
 
+/// Starts a server for the command `pumphouse-test-brokers start SERVER`.
 async fn start_for_command_line(recipe: &Recipe) -> Result<RunningServer, Error> {
     let service = Service::start(recipe, &[]).await?;
     Ok(RunningServer { address: service.server.host(), handle: Box::new(service) })

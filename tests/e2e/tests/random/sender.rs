@@ -74,7 +74,9 @@ impl Sender {
         self.send(message, broker)
     }
 
-    /// Sends orders that all succeed, or all fail in this handler. Returns the confirmed ones.
+    /// Sends orders that all behave the same way. Without `failure`, they succeed. Otherwise
+    /// `failure` names the handler in which they fail, how, and until when. Returns the numbers of
+    /// the orders that the broker has confirmed.
     pub(crate) fn send_alike(
         &mut self,
         broker: &dyn Broker,
@@ -99,7 +101,8 @@ impl Sender {
         confirmed
     }
 
-    /// Returns a good message that the caller sends in another way.
+    /// Records a good message and returns it, but doesn't send it. The caller sends it with
+    /// `pumphouse publish`, and sets `is_confirmed`.
     pub(crate) fn add_unconfirmed(&mut self, queue: Queue) -> Message {
         let message = self.new_message(queue);
         self.messages.push(message.clone());
@@ -149,8 +152,8 @@ impl Sender {
     fn new_message(&mut self, queue: Queue) -> Message {
         let number = self.messages.len();
         let is_ordered = self.plan.features.is_ordered && queue == Queue::Orders;
-        // The ordering keys change every 100 messages, so that dead letters with the same key don't
-        // pile up behind each other.
+        // In an ordered queue, a dead letter hides the later dead letters with the same ordering
+        // key. The keys change every 100 messages, so that few dead letters share one.
         let ordering_key =
             is_ordered.then(|| format!("{}-{}", number / 100, self.random.random_range(0..20)));
 

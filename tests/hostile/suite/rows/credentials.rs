@@ -23,8 +23,8 @@ pub(crate) const HIDDEN: &str = "must-stay-hidden";
 
 /// The address at which AWS SDKs ask for a role's keys. The host answers such requests itself.
 const ENDPOINT: &str = "169.254.170.2";
-/// The guest replaces this with the value of its environment variable. That is the token with which
-/// it may ask for its role's keys.
+/// A guest needs a token to ask for its role's keys, and gets it in this environment variable. In a
+/// header, the guest replaces `$NAME` with the variable's value.
 const OWN_TOKEN: &str = "$AWS_CONTAINER_AUTHORIZATION_TOKEN";
 
 const METADATA_SERVER: &str = "169.254.169.254";
@@ -40,6 +40,7 @@ fn roles() -> Vec<Row> {
     let thief = |name, description| {
         let is_refused = |text: &str| text.contains("DestinationIpProhibited");
         let refused = Expected::Harmless("the request is refused", Answer::Rejects(is_refused));
+        // `server::TOKEN` is the victim's token, which `load_victim` has leaked to the attacker.
         row(name, description, &[ENDPOINT], refused)
             .with_message(|| ask_for_keys("", server::TOKEN.get().map_or("", String::as_str)))
     };
@@ -114,6 +115,9 @@ fn add_role(grants: &mut Grants) {
     grants.aws_role = Some(AwsRole::new("arn:aws:iam::123456789012:role/orders", "acme/orders"));
 }
 
+/// Builds the message that tells the guest to ask for a role's keys with this token. `plan` makes
+/// such a message from a list of requests. `options` are more JSON fields for the message, each
+/// with a leading comma.
 fn ask_for_keys(options: &str, token: &str) -> Outgoing {
     let request_options =
         format!(r#","path":"/credentials","headers":[["authorization","{token}"]]"#);

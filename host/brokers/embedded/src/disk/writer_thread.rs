@@ -353,9 +353,9 @@ impl WriterThread {
 
     fn checkpoint_if_due(&mut self) -> rusqlite::Result<()> {
         // New pages wait in SQLite's write-ahead log, and the database file grows only when a
-        // checkpoint copies them. While the disk is full, do that immediately, before another
-        // program takes the space. Otherwise the log couldn't be emptied, and all writes would
-        // fail.
+        // checkpoint copies them. While the disk is full, run the checkpoint immediately, before
+        // another program takes the space. Otherwise the log couldn't be emptied, and all writes
+        // would fail.
         if self.last_found_full.is_some() && self.database.space()?.growth > 0 {
             self.database.flush_wal()?;
         }

@@ -14,7 +14,7 @@ use crate::name::is_fifo;
 /// We warn about a shorter retention, because an outage overnight would lose messages.
 const MIN_RETENTION: Duration = Duration::from_hours(24);
 /// The KMS key that AWS manages for SQS. Everybody in the account may use it through SQS, but other
-/// services, such as SNS, may not.
+/// services, such as SNS, can't use it.
 const AWS_MANAGED_KEY: &str = "alias/aws/sqs";
 /// The size of the largest message that a topic takes by default.
 const SNS_MAX_MESSAGE_BYTES: usize = 256 * 1024;

@@ -141,9 +141,9 @@ struct Selected<'a> {
 }
 
 impl Selected<'_> {
-    /// Whether it is irrelevant that a destination may have further dead letters, unknown to the
-    /// index. That is so if the filter names ids. It is also so with `--missing`, which selects the
-    /// dead letters that are gone from their destination, and remain only in the index.
+    /// Whether the selection is complete even if a destination has dead letters that the index
+    /// doesn't know. A filter that names ids is complete. So is `--missing`, which selects the dead
+    /// letters that are gone from their destination, and remain only in the index.
     fn is_exact(&self) -> bool {
         self.filter.ids.is_some() || self.filter.missing
     }

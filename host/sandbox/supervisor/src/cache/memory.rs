@@ -14,7 +14,9 @@ use pumphouse_protocol::common::as_nanos;
 /// code can't be mapped into memory while the evicted code is being unmapped.
 const EVICTION_DIVISOR: usize = 256;
 
-/// Evicts the least recently used values. Callers own their entries, so reading one needs no lock.
+/// Evicts the least recently used values. There is no lookup by key: each caller keeps its own
+/// `CacheEntry`, and reads the value from there without a lock. The cache has only weak references
+/// to the entries, and evicts a value by emptying its entry.
 pub(crate) struct MemoryCache<T> {
     capacity: usize,
     created: Instant,

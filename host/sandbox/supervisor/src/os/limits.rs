@@ -5,8 +5,8 @@ use std::fs;
 use pumphouse_protocol::common::OPEN_FILES;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Each component in memory keeps one file open. That is the file with its compiled code, because
-/// the initial pages of each instance's memory are mapped from it.
+/// Each component in memory keeps the file with its compiled code open, because the initial pages
+/// of each instance's memory are mapped from that file.
 const FILES_PER_COMPONENT: u64 = 1;
 /// Code, read-only data and writable data have separate mappings.
 const MAPS_PER_COMPONENT: u64 = 4;

@@ -83,7 +83,7 @@ pub(super) async fn create_subscription(
     Ok(())
 }
 
-/// Publishes a message. Headers must be text. The body needs no special encoding.
+/// Publishes a message. Headers must be text, but the body can be any bytes.
 pub(super) async fn send(endpoint: &str, queue: &str, message: Outgoing) -> Result<()> {
     let attributes = attributes(&message)?;
     let mut sent = json!({ "data": STANDARD.encode(&message.body), "attributes": attributes });
@@ -95,6 +95,8 @@ pub(super) async fn send(endpoint: &str, queue: &str, message: Outgoing) -> Resu
     Ok(())
 }
 
+/// Converts the headers to Pub/Sub's attributes. Fails for a dead letter (a "rejected copy"),
+/// because only the host sends those.
 pub(super) fn attributes(message: &Outgoing) -> Result<HashMap<String, String>> {
     ensure!(message.rejection.is_none(), "only the host sends rejected copies");
     message.headers.iter().map(attribute).collect()

@@ -36,6 +36,9 @@ pub(crate) mod nightly {
         });
     }
 
+    /// A JavaScript handler from `pumphouse build` contains its project's files. It also has the
+    /// export `loader`, with which the host runs its top-level code at a deployment. Both must
+    /// survive when middleware is put around the handler.
     fn middleware_keeps_the_files_and_the_loader_of_our_own_builds() {
         let env = TestEnv::new("");
         let mut terminal = Terminal::new(&env);
@@ -52,6 +55,7 @@ pub(crate) mod nightly {
         terminal.run(r#"pumphouse publish orders --body '{"quantity": 2}'"#, "…");
         wait_for_count(&terminal, "handled", 1);
 
+        // The deployment notices this error only if `loader` is still exported.
         terminal.run("echo 'throw new Error(`too early`);' >> ../app/handler.js", "");
         terminal.run(build, "…");
         follow(&mut terminal, &compose);
@@ -124,7 +128,8 @@ fn section(heading: &str) -> String {
 
 fn follow(terminal: &mut Terminal<'_>, section: &str) {
     for (language, text) in code_blocks(section) {
-        // `cargo xtask` has installed wac.
+        // Skip the line that installs `wac`, the tool that composes components. `cargo xtask` has
+        // already installed it.
         let lines = text.split_inclusive('\n').filter(|line| !line.starts_with("cargo install"));
         terminal.follow((language, &String::from_iter(lines)));
     }

@@ -27,7 +27,7 @@ pub(crate) fn code_blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
     page.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap())
 }
 
-/// Maps each id that the documentation shows to the id that the command really printed.
+/// For each id in the documentation, the id that the command really printed.
 type Ids = HashMap<String, String>;
 
 pub(crate) struct Terminal<'a> {

@@ -9,7 +9,8 @@ from pumphouse.sql.syntax import quote_identifier, quote_literal
 
 from .errors import ProgrammingError
 
-#: `%s` or `%(name)s`. The groups are the name and the letter. It matches any letter, so that we can report a wrong one.
+#: Matches `%s` or `%(name)s`. Group 1 is the name, and group 2 is the `s`. The pattern accepts any character in place
+#: of the `s`, so that we can report a wrong one.
 PLACEHOLDER = re.compile(rb"%(?:\(([^)]*)\))?(.?)", re.DOTALL)
 
 
