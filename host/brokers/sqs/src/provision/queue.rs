@@ -94,8 +94,8 @@ impl<'a> Admin<'a> {
         let request = self.sqs.client.create_queue().queue_name(name);
         match self.call(request.set_attributes(Some(attributes)).send()).await {
             Ok(_) => tracing::info!(queue = name, "queue created"),
-            // Someone else created it in the meantime. If its settings differ from ours, the
-            // caller's checks report that.
+            // Someone else created it in the meantime. Treat it like any queue that already
+            // existed.
             Err(error) if error.status.as_deref().is_some_and(already_exists) => {}
             Err(error) => return Err(error.into_provision_error(self.resource, "CreateQueue")),
         }
