@@ -1,7 +1,7 @@
 //! Writes a project's copy of the SDK. No registry has the SDKs, so they are part of this program.
 
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use anyhow::{Context, Result, ensure};
 use ignore::WalkBuilder;
@@ -32,25 +32,36 @@ struct Sdk {
     /// The name of its folder in a project.
     folder: &'static str,
     files: &'static Files,
-    /// A file that every version of the SDK has, and that contains the word "pumphouse".
-    main_file: &'static str,
+    /// One of its files, and a text in that file that code which only uses the SDK doesn't have.
+    /// They tell a copy of the SDK from a user's folder with the same name.
+    signature: (&'static str, &'static str),
 }
 
 impl Sdk {
     fn of(language: Language) -> Option<Self> {
-        let (folder, files, main_file) = match language {
-            Language::Go => ("pumphouse", GO_SDK, "pumphouse.go"),
-            Language::Python => ("pumphouse", PYTHON_SDK, "__init__.py"),
-            Language::Rust => ("sdk", RUST_SDK, "Cargo.toml"),
-            Language::C => ("sdk", C_SDK, "pumphouse.h"),
+        let (folder, files, signature) = match language {
+            Language::Go => ("pumphouse", GO_SDK, ("abi.go", "pumphouse:handler/")),
+            Language::Python => ("pumphouse", PYTHON_SDK, ("__init__.py", "class Unacceptable(")),
+            Language::Rust => ("sdk", RUST_SDK, ("Cargo.toml", "\nname = \"pumphouse-sdk\"\n")),
+            Language::C => ("sdk", C_SDK, ("pumphouse_abi.c", "pumphouse:handler/")),
             Language::JavaScript => return None,
         };
-        Some(Self { folder, files, main_file })
+        Some(Self { folder, files, signature })
     }
 
     fn is_in(&self, folder: &Path) -> bool {
-        let text = fs::read_to_string(folder.join(self.main_file));
-        text.is_ok_and(|text| text.to_lowercase().contains("pumphouse"))
+        let (file, part) = self.signature;
+        // Git on Windows may have changed the line endings.
+        let text = fs::read_to_string(folder.join(file));
+        text.is_ok_and(|text| text.replace('\r', "").contains(part))
+    }
+
+    fn write_to(&self, folder: &Path, go_import: &str) -> io::Result<()> {
+        for (path, text) in self.files {
+            let text = text.replace(GO_IMPORT_IN_SOURCE, go_import);
+            replace(&folder.join(path), text.as_bytes(), NEW_FILE_MODE)?;
+        }
+        Ok(())
     }
 
     /// Fails if the folder contains a link, because writing could follow it out of the project.
@@ -83,6 +94,10 @@ impl Sdk {
 pub fn write_sdk(project: &Path) -> Result<Option<SdkCopy>> {
     let project = Project::open(project, None)?;
     let Some(sdk) = Sdk::of(project.language) else { return Ok(None) };
+    ensure!(
+        !project.folder.ancestors().any(|folder| folder.ends_with(sdk.folder) && sdk.is_in(folder)),
+        "this folder is part of the SDK; run the command in the project's folder"
+    );
     let folder = project.source_folder().join(sdk.folder);
 
     let is_update = folder.symlink_metadata().is_ok();
@@ -104,11 +119,12 @@ pub fn write_sdk(project: &Path) -> Result<Option<SdkCopy>> {
         Language::Python | Language::JavaScript => "your editor and unit tests can use it".into(),
     };
 
-    for (path, text) in sdk.files {
-        let (path, text) = (folder.join(path), text.replace(GO_IMPORT_IN_SOURCE, &go_import));
-        replace(&path, text.as_bytes(), NEW_FILE_MODE)
-            .with_context(|| format!("can't write {}", path.display()))?;
+    let written = sdk.write_to(&folder, &go_import);
+    if written.is_err() && !is_update {
+        // The next attempt could mistake an incomplete copy for a folder of the user's.
+        let _ = fs::remove_dir_all(&folder);
     }
+    written.with_context(|| format!("can't write the SDK to {}", folder.display()))?;
     Ok(Some(SdkCopy { folder, is_update, usage, other_files }))
 }
 
@@ -120,7 +136,8 @@ fn read_go_module(project: &Project) -> Result<String> {
     })?;
 
     let code = text.lines().filter_map(|line| line.split("//").next());
-    let mut words = code.flat_map(str::split_whitespace).filter(|word| *word != "(");
+    let mut words =
+        code.flat_map(|line| line.split([' ', '\t', '('])).filter(|word| !word.is_empty());
     let path = words.find(|word| *word == "module").and_then(|_| words.next());
     let path = path.with_context(|| format!("{} has no line `module NAME`", file.display()))?;
     Ok(path.trim_matches(['"', '`']).to_owned())
@@ -159,18 +176,21 @@ mod tests {
             let project = project(&[(marker, "module shop")]);
             let first = write_sdk(project.path()).unwrap().unwrap();
             let sdk = Sdk::of(Project::open(project.path(), None).unwrap().language).unwrap();
-            let main_file = first.folder.join(sdk.main_file);
+            let main_file = first.folder.join(sdk.signature.0);
             let current = fs::read_to_string(&main_file).unwrap();
 
             let own = PathBuf::from(format!("own.{ending}"));
             fs::write(first.folder.join(&own), "").unwrap();
-            fs::write(&main_file, "an older Pumphouse").unwrap();
+            fs::write(&main_file, format!("{current}// changed")).unwrap();
             let second = write_sdk(project.path()).unwrap().unwrap();
 
             assert!(!first.is_update && second.is_update, "{marker}");
             assert_eq!(fs::read_to_string(&main_file).unwrap(), current);
             assert!(first.folder.join(&own).exists());
             assert_eq!(second.other_files, [own]);
+
+            let inside = write_sdk(&first.folder).unwrap_err().to_string();
+            assert!(inside.contains("is part of the SDK"), "{marker}: {inside}");
         }
     }
 
@@ -178,14 +198,20 @@ mod tests {
     fn nothing_is_written_over_other_code_or_through_a_link() {
         let error = |project: &TempDir| write_sdk(project.path()).unwrap_err().to_string();
 
-        let own_sdk = project(&[("Cargo.toml", ""), ("sdk/Cargo.toml", "name = 'shop-sdk'")]);
-        assert!(error(&own_sdk).contains("isn't the SDK"));
-        assert!(!own_sdk.path().join("sdk/src").exists());
+        let manifest = "[package]\nname = \"shop-sdk\"\n[dependencies]\npumphouse-sdk = {}\n";
+        let own_crate = project(&[("Cargo.toml", ""), ("sdk/Cargo.toml", manifest)]);
+        assert!(error(&own_crate).contains("isn't the SDK"));
+        assert!(!own_crate.path().join("sdk/src").exists());
 
-        let linked = project(&[("Cargo.toml", ""), ("sdk/Cargo.toml", "name = 'pumphouse-sdk'")]);
-        std::os::unix::fs::symlink(own_sdk.path(), linked.path().join("sdk/src")).unwrap();
+        let own_package =
+            project(&[("go.mod", "module shop"), ("pumphouse/pumphouse.go", "package pumphouse")]);
+        assert!(error(&own_package).contains("isn't the SDK"));
+
+        let manifest = manifest.replace("shop-sdk", "pumphouse-sdk");
+        let linked = project(&[("Cargo.toml", ""), ("sdk/Cargo.toml", &manifest)]);
+        std::os::unix::fs::symlink(own_crate.path(), linked.path().join("sdk/src")).unwrap();
         assert!(error(&linked).contains("is a symbolic link"));
-        assert!(!own_sdk.path().join("lib.rs").exists());
+        assert!(!own_crate.path().join("lib.rs").exists());
 
         let without_module = project(&[("main.go", "")]);
         assert!(error(&without_module).contains("go mod init"));
