@@ -30,8 +30,8 @@ pub(crate) fn load(path: &Path) -> Result<Loaded, InvalidConfig> {
 }
 
 /// Loads the configuration on a machine that may lack the host's files, such as its certificate.
-pub(crate) fn load_without_files(path: &Path) -> Result<Loaded, InvalidConfig> {
-    let loaded = pumphouse_config::load_without_files(path, &crate::brokers::all());
+pub(crate) fn load_without_host_files(path: &Path) -> Result<Loaded, InvalidConfig> {
+    let loaded = pumphouse_config::load_without_host_files(path, &crate::brokers::all());
     loaded.map_err(|findings| describe(&findings))
 }
 

@@ -32,7 +32,7 @@ pub use analysis::changes::{Changes, Delta};
 pub use analysis::destinations::RejectionDestination;
 pub use analysis::effective::EffectiveSubscription;
 pub use analysis::grants::GrantChange;
-pub use load::{CheckDatabaseUrl, Loaded, check, load, load_without_files, parse};
+pub use load::{CheckDatabaseUrl, Loaded, check, load, load_without_host_files, parse};
 pub use pumphouse_broker_common::{Brokers, ConnectionConfig, Endpoint, SinkConfig, SourceConfig};
 pub use pumphouse_reader::units::{format_duration, format_size, parse_duration, parse_size};
 pub use pumphouse_reader::{Code, Diagnostic, Diagnostics, Secret, SecretError, Setting};

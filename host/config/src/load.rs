@@ -43,13 +43,16 @@ pub fn load(path: &Path, brokers: &Brokers) -> Result<Loaded, Diagnostics> {
     })
 }
 
-/// Does the same as [`load`], but doesn't check that the files which it names exist. A program that
-/// only publishes a message needs the broker's settings, but not the host's certificate.
+/// Does the same as [`load`], but doesn't check that the files in `[host]` exist. A program that
+/// only publishes a message needs the broker's files, but not the host's certificate.
 ///
 /// # Errors
 /// Returns all errors and warnings if there is at least one error.
-pub fn load_without_files(path: &Path, brokers: &Brokers) -> Result<Loaded, Diagnostics> {
-    parse(&read_text(path)?, path, brokers)
+pub fn load_without_host_files(path: &Path, brokers: &Brokers) -> Result<Loaded, Diagnostics> {
+    parse_and_check(&read_text(path)?, path, brokers, |_, report| {
+        report.skip_files("host.");
+        report.check_files();
+    })
 }
 
 /// Warns if the file has no subscriptions. Call this after all other checks: if there is an error,

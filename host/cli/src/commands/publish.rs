@@ -160,7 +160,7 @@ impl Publisher {
             return through_host();
         }
 
-        let config = host::load_without_files(options.config.path())?.config;
+        let config = host::load_without_host_files(options.config.path())?.config;
         let source = find_source(&config, subscription)?;
         let endpoint = source.endpoint.clone();
         if endpoint.connection.is_embedded() {

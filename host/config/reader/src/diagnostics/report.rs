@@ -173,6 +173,11 @@ impl<'a> Report<'a> {
         }
     }
 
+    /// Keeps [`Self::check_files`] from checking the files of the keys that start with `prefix`.
+    pub fn skip_files(&self, prefix: &str) {
+        self.files.borrow_mut().retain(|key, _| !key.starts_with(prefix));
+    }
+
     /// Adds an error if the key is set and its file doesn't exist.
     pub fn check_file(&self, key: &str, path: &Path) {
         if !path.is_file() && self.is_set(key) && !self.has_error(key) {
