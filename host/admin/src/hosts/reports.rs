@@ -149,6 +149,7 @@ fn describe_host(report: Option<&HostReport>, age: Duration, living: &[&HostRepo
         last_seen_seconds: age.as_secs(),
         version: report.map(|it| it.version.clone()).unwrap_or_default(),
         configuration_digest: report.map(|it| it.configuration_digest.clone()).unwrap_or_default(),
+        handled: report.iter().flat_map(|it| it.subscriptions.values()).map(|it| it.handled).sum(),
         problems,
     }
 }

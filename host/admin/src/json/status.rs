@@ -154,6 +154,9 @@ pub struct Host {
     pub version: String,
     /// The digest of its configuration, without the section `host`.
     pub configuration_digest: String,
+    /// The messages that it has handled since its start, in all subscriptions.
+    #[serde(default)]
+    pub handled: u64,
     /// What doesn't work on this host, and how it differs from most others.
     pub problems: Vec<HostProblem>,
 }

@@ -119,6 +119,7 @@ async fn the_totals_include_only_living_hosts() {
     let hosts: Vec<_> =
         hosts.map(|it| json!([it["name"], it["is_this_host"], it["is_silent"]])).collect();
     assert_eq!(json!(hosts), json!([["a", true, false], ["b", false, false], ["c", false, true]]));
+    assert_eq!([&status["hosts"][0]["handled"], &status["hosts"][1]["handled"]], [10, 10]);
 }
 
 #[tokio::test]

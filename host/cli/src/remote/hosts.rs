@@ -6,7 +6,7 @@ use anyhow::Result;
 use pumphouse_admin::Host;
 
 use crate::output::render::escape;
-use crate::output::table::Column::Left;
+use crate::output::table::Column::{Left, Right};
 use crate::output::table::table;
 use crate::remote::client::Client;
 
@@ -31,7 +31,8 @@ pub(crate) fn describe_unconfirmed(hosts: &BTreeSet<String>) -> String {
 
 /// A table of the hosts in a status, followed by a table of their problems if there are any.
 pub(crate) fn describe(hosts: &[Host]) -> String {
-    let columns = [Left("HOST"), Left("VERSION"), Left("CONFIGURATION"), Left("NOTE")];
+    let columns =
+        [Left("HOST"), Left("VERSION"), Left("CONFIGURATION"), Right("HANDLED"), Left("NOTE")];
     let described = table(&columns, &hosts.iter().map(row).collect::<Vec<_>>());
 
     let mut problems = Vec::new();
@@ -54,5 +55,7 @@ fn row(host: &Host) -> Vec<String> {
         String::new()
     };
 
-    vec![escape(&host.name), escape(&host.version), escape(&host.configuration_digest), note]
+    let [name, version, configuration] =
+        [&host.name, &host.version, &host.configuration_digest].map(|text| escape(text));
+    vec![name, version, configuration, host.handled.to_string(), note]
 }
