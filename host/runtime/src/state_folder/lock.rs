@@ -22,9 +22,7 @@ impl StateLock {
     /// Locks the directory, and creates it if it doesn't exist. Waits for a host that is still
     /// shutting down.
     pub(crate) async fn acquire(state: &Path) -> Result<Self> {
-        let mut builder = DirBuilder::new();
-        builder.recursive(true).mode(0o700);
-        builder.create(state).map_err(|error| Error::file("create host.state", state, error))?;
+        create_folder(state).map_err(|error| Error::file("create host.state", state, error))?;
 
         let path = state.join("host.lock");
         let file = OpenOptions::new()
@@ -59,9 +57,30 @@ impl StateLock {
     }
 }
 
+/// A new folder tells Git to ignore it, because it is often inside a project, and will have the admin
+/// token. An existing folder stays as it is, because it may also have the user's files.
+fn create_folder(state: &Path) -> std::io::Result<()> {
+    if state.is_dir() {
+        return Ok(());
+    }
+    DirBuilder::new().recursive(true).mode(0o700).create(state)?;
+    std::fs::write(state.join(".gitignore"), "*\n")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn git_ignores_only_a_folder_that_the_host_has_created() {
+        let project = tempfile::tempdir().expect("a folder");
+        for (state, is_ignored) in
+            [(project.path().join("state"), true), (project.path().into(), false)]
+        {
+            let _lock = StateLock::acquire(&state).await.expect("taken");
+            assert_eq!(state.join(".gitignore").exists(), is_ignored);
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn a_directory_that_is_removed_or_replaced_is_no_longer_held() {

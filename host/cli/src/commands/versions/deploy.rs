@@ -3,7 +3,7 @@
 use std::io::{self, Read};
 use std::path::Path;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use indicatif::{HumanBytes, ProgressBar};
 use pumphouse_admin::{RollbackRequest, RollbackResult};
 use pumphouse_store::versions::{ChangeKind, Digest, GitCommit, History, HistoryEntry};
@@ -20,7 +20,7 @@ use crate::host;
 use crate::input::read;
 use crate::output::progress::ProgressLines;
 use crate::remote::client::Client;
-use crate::remote::handler_name::connect;
+use crate::remote::handler_name::{connect, find_handler};
 
 /// `pumphouse new` writes this file.
 const EXAMPLE_MESSAGE: &str = "message.json";
@@ -30,6 +30,10 @@ const ALREADY_ACTIVE: &str =
 
 pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
     let (client, handler) = connect(&arguments.handler)?;
+    if let (Some(file), None) = (&arguments.file, &arguments.handler.handler) {
+        refuse_file_of_other_handler(&client, file, &handler)?;
+    }
+
     let path = format!("/v1/handlers/{handler}/versions");
     // Fails before a long build if the handler takes no uploads.
     let history: History = client.get(&path)?;
@@ -78,6 +82,19 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
             note(format!("to undo this, run `{}`", arguments.handler.command_line("rollback")));
         }
         Ok(exit)
+    }
+}
+
+/// Without `--handler`, the current folder's name chooses the handler. If the file is named after
+/// another handler, the user probably means that one, and the wrong code would get real messages.
+fn refuse_file_of_other_handler(client: &Client, file: &Path, handler: &str) -> Result<()> {
+    let name = file.file_stem().unwrap_or_default().to_string_lossy();
+    match find_handler(client, Some(&name)) {
+        Ok(other) if other != handler => bail!(
+            "the file is named after the handler {other}, but the current folder after {handler}; \
+             choose one with --handler"
+        ),
+        _ => Ok(()),
     }
 }
 

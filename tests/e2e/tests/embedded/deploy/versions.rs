@@ -19,6 +19,7 @@ pumphouse_e2e::tests! {
     a_rollback_never_activates_a_canary_that_was_replaced,
     a_restart_begins_the_time_of_a_canary_again,
     a_handler_without_a_version_is_no_problem,
+    a_file_with_the_name_of_another_handler_needs_a_choice,
     the_error_for_a_missing_secret_names_the_command_that_sets_it,
     a_bad_upload_is_refused_and_the_old_version_continues,
     of_two_deployments_at_once_the_second_gets_an_error,
@@ -282,6 +283,23 @@ fn a_handler_without_a_version_is_no_problem() {
     assert!(status(&["status"]).ok().stdout.contains("acme/orders has no version yet"));
     host.wait_for_metric("pumphouse_subscription_healthy", &[], 1);
     host.wait_for_metric("pumphouse_handler_update_rejected", &[], 0);
+}
+
+fn a_file_with_the_name_of_another_handler_needs_a_choice() {
+    let setup = Setup::new();
+    let folder = setup.env.path("orders");
+    fs::create_dir(&folder).unwrap();
+    fs::copy(one(), folder.join("watched.wasm")).unwrap();
+    let deploy = |options: &[&str]| {
+        let mut command =
+            setup.env.pumphouse(&["deploy", "watched.wasm", "--url", &setup.env.admin()]);
+        pumphouse_e2e::run(command.args(options).current_dir(&folder), "")
+    };
+
+    let refused = deploy(&[]);
+    assert!(refused.stderr.contains("named after the handler acme/watched"), "{refused:#?}");
+    assert!(setup.history().is_empty());
+    let _ = deploy(&["--handler", "orders"]).ok();
 }
 
 fn the_error_for_a_missing_secret_names_the_command_that_sets_it() {
