@@ -14,7 +14,7 @@ const BASE_COST: u64 = 1 << 32;
 /// Why a call waits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LimitedBy {
-    /// Its tenant has reached its own limit.
+    /// Its tenant has reached its own limit, so a free slot wouldn't help, even if all are taken.
     Tenant,
     /// All slots are taken.
     Host,
@@ -161,7 +161,7 @@ impl<W> FairQueue<W> {
     /// Why the tenant's calls must wait, if they do.
     pub(crate) fn limited_by(&self, tenant: usize) -> LimitedBy {
         let at_limit = self.tenants.get(tenant).is_some_and(|state| state.held >= state.max_slots);
-        if at_limit && self.held < self.capacity { LimitedBy::Tenant } else { LimitedBy::Host }
+        if at_limit { LimitedBy::Tenant } else { LimitedBy::Host }
     }
 
     fn grant(&mut self, tenant: usize) {

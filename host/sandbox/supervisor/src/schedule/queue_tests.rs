@@ -25,6 +25,7 @@ fn a_free_slot_is_granted_immediately_up_to_the_tenants_limit() {
     assert!(queue.try_acquire(1));
     assert!(!queue.try_acquire(1), "the host's limit");
     assert_eq!(queue.limited_by(1), LimitedBy::Host);
+    assert_eq!(queue.limited_by(0), LimitedBy::Tenant, "another tenant's slot wouldn't help");
     assert_eq!((queue.held(0), queue.held(1)), (2, 1));
 }
 
