@@ -123,7 +123,7 @@ impl CanaryRecorder {
         self.failed.fetch_add(1, Ordering::Release);
     }
 
-    /// Counts a message that the canary didn't acknowledge, possibly through no fault of its own,
+    /// Counts a message that the canary didn't acknowledge, even if the canary isn't to blame,
     /// as in an outage.
     pub fn record_inconclusive(&self) {
         self.inconclusive.fetch_add(1, Ordering::Relaxed);

@@ -69,7 +69,7 @@ func (t *transaction) run(c *conn, text string, parameters []pumphouse.RawParame
 				t.open[at].hasChanges = true
 			}
 		}
-		// The program ran this statement outside of its own transactions, so it believes that the change is committed.
+		// The program ran this statement without beginning a transaction, so it believes that the change is committed.
 		// In fact the host commits only on ack. Tell the host, so that it warns if it rolls the call back.
 		if t.find(c) < 0 {
 			pumphouse.RawReportCommit()

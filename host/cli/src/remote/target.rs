@@ -181,7 +181,7 @@ fn local_address(listen: SocketAddr) -> SocketAddr {
 }
 
 /// Whether the address belongs to this machine. Connecting a UDP socket sends no packet, but makes
-/// the system choose a source address. For one of its own addresses, it chooses that same address.
+/// the system choose a source address. For a local address, it chooses that same address.
 fn is_this_machine(address: SocketAddr) -> bool {
     let source = || {
         let socket = UdpSocket::bind(if address.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" })?;

@@ -91,7 +91,7 @@ impl PendingMessages {
 
     /// Groups the unconfirmed messages into sequences, each of which must be sent in order.
     /// Messages with the same destination and ordering key form one sequence (P-4). A message
-    /// without a key is a sequence of its own.
+    /// without a key is a separate sequence.
     fn sequences(&self) -> Vec<Vec<&Entry>> {
         let mut sequences = Vec::new();
         let mut by_key = BTreeMap::<_, Vec<_>>::new();

@@ -35,7 +35,7 @@ const MAX_FAILED_IDS: usize = 1024;
 const REPORT_REJECTIONS_FOR: Duration = Duration::from_hours(1);
 
 /// A delivery that didn't end in a confirmed acknowledgement. If the handler has deferred the
-/// message with a delay of its own choice, that is deliberate, and isn't a failure.
+/// message and has chosen the delay, that is deliberate, and isn't a failure.
 pub(crate) struct Failure<'a> {
     pub(crate) message_id: &'a str,
     /// Whether later messages wait for this one, because of its ordering key.

@@ -203,7 +203,7 @@ impl Pool {
     }
 
     /// Ends the instance that was idle longest, to free a slot for this tenant. If the tenant has
-    /// reached its own limit, only ending one of its own instances helps. Returns a channel that
+    /// reached its limit, only ending one of that tenant's instances helps. Returns a channel that
     /// closes when the slot is free, or `None` if there is no such instance.
     fn evict_for(&self, tenant: usize) -> Option<oneshot::Receiver<()>> {
         let any_tenant = self.semaphore.limited_by(tenant) == LimitedBy::Host;

@@ -128,7 +128,7 @@ impl SandboxSettings {
 }
 
 /// The program for worker and compiler processes. The sandbox starts it with `arguments`, followed
-/// by some of its own, which the program must pass to `run_worker`. It must be built from the same
+/// by more arguments, which the program must pass to `run_worker`. It must be built from the same
 /// version of this crate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WorkerProgram {

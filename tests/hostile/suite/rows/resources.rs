@@ -76,7 +76,7 @@ fn endless() -> Vec<Row> {
 }
 
 /// Guests that compute without entering a function or a loop. Wasmtime checks the time only at
-/// those points, so the host must add checks of its own to stop them.
+/// those points, so the host must add further checks to stop them.
 fn without_loops() -> Vec<Row> {
     let row = |name, description, components| {
         Row::new(name, description, components, Expected::Fault(FaultKind::Cpu))

@@ -78,7 +78,7 @@ async fn c_11_a_copy_keeps_any_headers_key_and_body() {
     let (strategy, mut runner) = (any_copy(), TestRunner::default());
     let copies = (0..30).map(|_| strategy.new_tree(&mut runner).unwrap().current());
     let sent = Vec::from_iter(copies.chain([unusual]));
-    // Concurrent publishes share statements, and each must still get the id of its own message.
+    // Concurrent publishes share statements, and each must still get the right message id.
     let ids = join_all(sent.iter().map(|copy| fixture.sink.publish(copy.clone()))).await;
 
     let received = fixture.receive().await;
