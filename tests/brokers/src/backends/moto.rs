@@ -130,6 +130,23 @@ impl Moto {
         ]
     }
 
+    /// Creates a role that the administrator may assume, but only for handlers of this tenant.
+    /// Blocks.
+    ///
+    /// # Errors
+    /// The server refuses, for example because the role exists.
+    pub fn create_role(&self, name: &str, tenant: &str) -> Result<(), Error> {
+        let statement = serde_json::json!({
+            "Effect": "Allow",
+            "Principal": { "AWS": "arn:aws:iam::123456789012:user/admin" },
+            "Action": "sts:AssumeRole",
+            "Condition": { "StringEquals": { "sts:ExternalId": format!("pumphouse:{tenant}") } },
+        });
+        let policy = serde_json::json!({ "Version": "2012-10-17", "Statement": [statement] });
+        let arguments = format!("RoleName='{name}', AssumeRolePolicyDocument='{policy}'");
+        self.boto3(&format!("boto3.client('iam').create_role({arguments})")).map(drop)
+    }
+
     /// Runs Python code with `boto3` imported and an administrator's credentials. Blocks until it
     /// ends, and returns what it printed.
     ///

@@ -128,17 +128,10 @@ fn granted_tcp_servers_are_tried() {
 }
 
 fn a_granted_aws_role_is_assumed() {
-    const CREATE_ROLE: &str = r#"
-import json
-admin = "arn:aws:iam::123456789012:user/admin"
-statement = {"Effect": "Allow", "Principal": {"AWS": admin}, "Action": "sts:AssumeRole"}
-policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
-boto3.client("iam").create_role(RoleName="work", AssumeRolePolicyDocument=policy)
-"#;
     let role = "arn:aws:iam::123456789012:role/work";
     let problem = format!("can't assume {role} for acme/work");
     let moto = block_on(Moto::start()).unwrap();
-    moto.boto3(CREATE_ROLE).unwrap();
+    moto.create_role("work", "acme").unwrap();
 
     let mut env = env_with("", &format!("grants.aws_role = '{role}'"));
     env.set_vars(&moto.variables());

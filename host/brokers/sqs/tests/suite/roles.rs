@@ -11,23 +11,11 @@ use crate::environment::{CHILD, run_path_in_child};
 
 const ARN: &str = "arn:aws:iam::123456789012:role/orders";
 
-const CREATE_ROLE: &str = r#"
-import json
-statement = {
-    "Effect": "Allow",
-    "Principal": {"AWS": "arn:aws:iam::123456789012:user/admin"},
-    "Action": "sts:AssumeRole",
-    "Condition": {"StringEquals": {"sts:ExternalId": "pumphouse:acme"}},
-}
-policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
-boto3.client("iam").create_role(RoleName="orders", AssumeRolePolicyDocument=policy)
-"#;
-
 #[tokio::test]
 async fn a_role_that_trusts_one_tenant_is_assumed_only_for_that_tenant() {
     if std::env::var(CHILD).is_err() {
         let moto = Moto::start().await.expect("moto");
-        moto.boto3(CREATE_ROLE).expect("a role");
+        moto.create_role("orders", "acme").expect("a role");
         let variables = moto.variables();
         return run_path_in_child(
             "roles::a_role_that_trusts_one_tenant_is_assumed_only_for_that_tenant",
@@ -50,7 +38,7 @@ async fn a_role_that_trusts_one_tenant_is_assumed_only_for_that_tenant() {
 async fn the_hosts_rotated_key_takes_effect() {
     if std::env::var(CHILD).is_err() {
         let moto = Moto::start().await.expect("moto");
-        moto.boto3(CREATE_ROLE).expect("a role");
+        moto.create_role("orders", "acme").expect("a role");
         let [endpoint, region, _, (_, key_id), (_, secret)] = moto.variables();
         let profile = |secret| {
             format!("[default]\naws_access_key_id={key_id}\naws_secret_access_key={secret}")
