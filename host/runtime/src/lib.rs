@@ -61,7 +61,7 @@ pub use connections::notes::{Note, NoteKind};
 pub use error::{Error, Result};
 pub use handlers::grants::{self, to_spec};
 pub use host::Host;
-pub use host::builder::{Builder, refuse_newer_state};
+pub use host::builder::{Builder, check_state_folder};
 pub use host::reload::log_warnings;
 pub use pumphouse_admin::Readiness;
 pub use pumphouse_broker_common::Brokers;

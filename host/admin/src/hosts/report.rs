@@ -37,7 +37,7 @@ pub struct HostReport {
     /// Whether this is the host's first report, which doesn't list its subscriptions yet.
     #[serde(skip_serializing_if = "is_default")]
     pub is_joining: bool,
-    /// The tenants in its configuration. `None` in the report of an older host.
+    /// The tenants in its configuration. `None` in a joining host's report, and in a tenant's view.
     #[serde(skip_serializing_if = "is_default")]
     pub tenants: Option<BTreeSet<String>>,
     /// By name.

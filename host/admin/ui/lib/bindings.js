@@ -12,7 +12,7 @@ export function tenantOf(name) {
   return name.split("/")[0];
 }
 
-/** The names of a subscription's handlers. An older host reports no `handlers`. */
-export function handlersOf({ handler, handlers = [] }) {
+/** The names of a subscription's handlers. */
+export function handlersOf({ handler, handlers }) {
   return isAllHandlers(handler) ? handlers.map((it) => it.handler) : [handler];
 }

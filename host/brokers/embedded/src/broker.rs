@@ -44,9 +44,9 @@ impl EmbeddedBroker {
     /// Checks the durable broker's file, and changes nothing. Blocks.
     ///
     /// # Errors
-    /// A newer version of Pumphouse wrote it.
-    pub fn refuse_newer(state_directory: &Path) -> Result<(), OpenError> {
-        Disk::refuse_newer(&Self::directory(state_directory)).map_err(OpenError::fatal)
+    /// This program would misread it.
+    pub fn check_file(state_directory: &Path) -> Result<(), OpenError> {
+        Disk::check_file(&Self::directory(state_directory)).map_err(OpenError::fatal)
     }
 }
 

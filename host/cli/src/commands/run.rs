@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use pumphouse_config::{Config, Loaded};
-use pumphouse_runtime::{ConfigWatcher, Host, log_warnings, refuse_newer_state};
+use pumphouse_runtime::{ConfigWatcher, Host, check_state_folder, log_warnings};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::args::Run;
@@ -90,7 +90,7 @@ async fn start(arguments: &Run, config: Config, traces: &Traces) -> Result<Host>
     if let Some(url) = store_url {
         // Refuse a state folder that a newer version of Pumphouse wrote. The builder checks that
         // too, but by then, opening the store would already have created tables in the database.
-        refuse_newer_state(&state)?;
+        check_state_folder(&state)?;
         builder = builder.store(store::open(&url).await?);
     }
     Ok(builder.start().await?)

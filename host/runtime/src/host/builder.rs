@@ -190,8 +190,8 @@ impl Builder {
         let config = self.config;
         let lock = StateLock::acquire(&config.host.state).await?;
         // The later steps write to the state folder. So check all of its databases first, and
-        // change none of them if a newer version of Pumphouse wrote one.
-        refuse_newer_state(&config.host.state)?;
+        // change none of them if this program would misread one.
+        check_state_folder(&config.host.state)?;
 
         // Bind the ports before any message is received. Otherwise a port that is in use would fail
         // the start after the broker has already counted deliveries.
@@ -311,10 +311,10 @@ async fn load_handlers(
 ///
 /// # Errors
 ///
-/// Fails if a newer version of Pumphouse wrote one of them.
-pub fn refuse_newer_state(state: &Path) -> Result<()> {
-    pumphouse_sqlite::refuse_newer(state).map_err(|it| Error::IncompatibleState(it.to_string()))?;
-    EmbeddedBroker::refuse_newer(state).map_err(|it| Error::IncompatibleState(it.message))
+/// Fails if one of them is too new, too old to convert, or another program's.
+pub fn check_state_folder(state: &Path) -> Result<()> {
+    pumphouse_sqlite::check_files(state).map_err(|it| Error::IncompatibleState(it.to_string()))?;
+    EmbeddedBroker::check_file(state).map_err(|it| Error::IncompatibleState(it.message))
 }
 
 /// Opens the store even if no subscription needs it yet, because a reload may add a subscription

@@ -54,7 +54,42 @@ impl LastKnownFile {
     pub(crate) fn load(state: &Path) -> Self {
         let path = state.join(LAST_KNOWN_FILE);
         let content = fs::read(&path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
-        Self { path, content: Mutex::new(content.unwrap_or_default()) }
+        let is_missing = content.is_none();
+        let file = Self { path, content: Mutex::new(content.unwrap_or_default()) };
+        if is_missing {
+            file.convert_separate_files(state);
+        }
+        file
+    }
+
+    /// Takes over the four files that a host with `tenants.db` 6 wrote instead of this one.
+    fn convert_separate_files(&self, state: &Path) {
+        let paths = ["hosts", "pauses", "tenants", "values"];
+        let paths = paths.map(|name| state.join(format!("last-known-{name}")));
+        let [hosts, pauses, tenants, values] =
+            paths.each_ref().map(|it| fs::read_to_string(it).ok());
+        let read_pause = |line: &str| {
+            let mut words = line.splitn(3, ' ');
+            let (revision, is_paused) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
+            Some((
+                words.next()?.to_owned(),
+                StoredPause { is_paused, by: Actor::Operator, revision },
+            ))
+        };
+        // A name that ends with a slash stood for a suspension.
+        let read_handlers = |text: String| {
+            text.lines().filter(|it| !it.ends_with('/')).map(str::to_owned).collect()
+        };
+
+        self.update(|known| {
+            known.living_hosts = hosts.and_then(|text| text.parse().ok()).unwrap_or(0);
+            known.pauses = pauses.and_then(|text| text.lines().map(read_pause).collect());
+            known.own_tenants = tenants.unwrap_or_default().lines().map(str::to_owned).collect();
+            known.handlers_with_secrets = values.map(read_handlers);
+        });
+        if self.path.exists() {
+            paths.iter().for_each(|path| drop(fs::remove_file(path)));
+        }
     }
 
     pub(crate) fn read<T>(&self, select: impl FnOnce(&LastKnown) -> T) -> T {
@@ -80,5 +115,31 @@ impl LastKnownFile {
         fs::write(&partial, serde_json::to_vec(content)?)?;
         File::open(&partial)?.sync_all()?;
         fs::rename(&partial, &self.path)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_separate_files_of_an_older_release_are_converted_once() {
+        let state = tempfile::tempdir().unwrap();
+        for (name, text) in [
+            ("hosts", "3"),
+            ("pauses", "17 true orders\n"),
+            ("tenants", "acme\n"),
+            ("values", "acme/orders\ngone/\n"),
+        ] {
+            fs::write(state.path().join(format!("last-known-{name}")), text).unwrap();
+        }
+        LastKnownFile::load(state.path());
+        assert_eq!(fs::read_dir(state.path()).unwrap().count(), 1);
+
+        let known = LastKnownFile::load(state.path()).read(LastKnown::clone);
+        let pause = StoredPause { is_paused: true, by: Actor::Operator, revision: 17 };
+        assert_eq!((known.living_hosts, known.pauses.unwrap()["orders"]), (3, pause));
+        assert_eq!(Vec::from_iter(known.own_tenants), ["acme"]);
+        assert_eq!(Vec::from_iter(known.handlers_with_secrets.unwrap()), ["acme/orders"]);
     }
 }

@@ -7,10 +7,12 @@
 //! parts. Each part has a module here, except `keys` and `binding_states`. Their traits are in
 //! `pumphouse-contract`, because the code that delivers messages needs them. The modules don't use
 //! each other, except that [`cluster`] hands out the parts that only a shared store has.
+//! [`migrations`] converts the records of older releases.
 
 pub mod cluster;
 pub mod dead_letters;
 pub mod logs;
+pub mod migrations;
 pub mod pauses;
 pub mod secrets;
 pub mod tenants;

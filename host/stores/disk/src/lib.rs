@@ -5,5 +5,5 @@ mod schema;
 mod space;
 
 pub use files::{OpenFiles, file_size, wal_path};
-pub use schema::{Schema, SchemaMismatch};
+pub use schema::{Migration, Schema, SchemaMismatch};
 pub use space::{Reserve, free_bytes};

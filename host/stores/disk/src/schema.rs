@@ -1,11 +1,11 @@
-//! Creates the tables of a new SQLite database. Refuses a database that another program or another
-//! version of Pumphouse wrote.
+//! Creates the tables of a new SQLite database, and converts those of an older one. Refuses a
+//! database that this program would misread.
 
 use std::path::Path;
 use std::time::Duration;
 
 use rusqlite::config::DbConfig;
-use rusqlite::{Connection, ErrorCode, OpenFlags, Result, TransactionBehavior};
+use rusqlite::{Connection, ErrorCode, OpenFlags, Result, Transaction, TransactionBehavior};
 
 use crate::files::{file_size, wal_path};
 
@@ -13,14 +13,19 @@ use crate::files::{file_size, wal_path};
 /// connection.
 const BUSY_TIMEOUT: Duration = Duration::from_millis(250);
 
+/// Converts a database from one version to the next.
+pub type Migration = fn(&Transaction<'_>) -> Result<()>;
+
 /// The tables of one file.
 #[derive(Debug)]
 pub struct Schema {
     /// SQLite's `application_id`, which is 0 by default.
     pub application_id: i32,
-    /// Increase it with each change to the tables. Nothing converts an older file yet.
-    pub version: i32,
-    /// The statements that create the tables.
+    /// The oldest version that this program opens. Each migration adds one to it.
+    pub first_version: i32,
+    /// Oldest first. Add one with each change to the tables, or to the JSON in them.
+    pub migrations: &'static [Migration],
+    /// The statements that create the tables of the newest version.
     pub tables: &'static str,
 }
 
@@ -32,8 +37,8 @@ pub enum SchemaMismatch {
     Foreign,
     /// It has this version, which is too low.
     #[error(
-        "an older pumphouse wrote the file (schema version {0}), and this one can't convert it; \
-         move the file away to start without its data"
+        "a pumphouse from before the first release wrote the file (schema version {0}), and this \
+         one can't convert it; run the program that wrote it, or use another state folder"
     )]
     Older(i32),
     /// It has this version, which is too high.
@@ -45,7 +50,12 @@ pub enum SchemaMismatch {
 }
 
 impl Schema {
-    /// Returns `None` if the database has this schema, or is new. Writes nothing.
+    fn version(&self) -> i32 {
+        self.first_version + self.migrations.len() as i32
+    }
+
+    /// Returns `None` if [`prepare`](Self::prepare) can give the database this schema. Writes
+    /// nothing.
     ///
     /// # Errors
     /// The file can't be read.
@@ -59,8 +69,8 @@ impl Schema {
 
         Ok(match read_pragma(connection, "user_version")? {
             0 => Some(SchemaMismatch::Foreign),
-            found if found < self.version => Some(SchemaMismatch::Older(found)),
-            found if found > self.version => Some(SchemaMismatch::Newer(found)),
+            found if found < self.first_version => Some(SchemaMismatch::Older(found)),
+            found if found > self.version() => Some(SchemaMismatch::Newer(found)),
             _ => None,
         })
     }
@@ -69,15 +79,15 @@ impl Schema {
     /// problems, because opening the file reports them.
     ///
     /// # Errors
-    /// A newer version of Pumphouse wrote the file.
-    pub fn refuse_newer(&self, path: &Path) -> Result<(), SchemaMismatch> {
+    /// This program would misread the file.
+    pub fn check_file(&self, path: &Path) -> Result<(), SchemaMismatch> {
         // Don't open an empty file, because SQLite would delete its write-ahead log.
         if file_size(path) == 0 {
             return Ok(());
         }
         match self.mismatch_of_file(path) {
-            Ok(Some(newer @ SchemaMismatch::Newer(_))) => Err(newer),
-            Ok(_) | Err(_) => Ok(()),
+            Ok(Some(mismatch)) => Err(mismatch),
+            Ok(None) | Err(_) => Ok(()),
         }
     }
 
@@ -98,21 +108,39 @@ impl Schema {
         self.mismatch(&connection)
     }
 
-    /// Creates the tables of a new database. Writes nothing to an existing database, so that one
-    /// can still be opened on a full disk.
+    /// Creates the tables of a new database, or converts those of an older one. Call it only
+    /// without a [`mismatch`](Self::mismatch).
+    ///
+    /// It uses one transaction, so after a crash the file still has its old version, and the next
+    /// call starts again. It writes nothing to a current database, so that one can be opened on a
+    /// full disk.
     ///
     /// # Errors
     /// The file can't be read or written.
-    pub fn create_if_new(&self, connection: &mut Connection) -> Result<()> {
-        if !is_new(connection)? {
+    pub fn prepare(&self, connection: &mut Connection) -> Result<()> {
+        let version = self.version();
+        if read_pragma(connection, "user_version")? == version {
             return Ok(());
         }
 
         let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
-        transaction.execute_batch(self.tables)?;
-        transaction.pragma_update(None, "application_id", self.application_id)?;
-        transaction.pragma_update(None, "user_version", self.version)?;
-        transaction.commit()
+        let found = read_pragma(&transaction, "user_version")?;
+        if found == 0 {
+            transaction.execute_batch(self.tables)?;
+            transaction.pragma_update(None, "application_id", self.application_id)?;
+        } else {
+            let steps = (self.first_version..).zip(self.migrations);
+            for (_, migrate) in steps.filter(|(from, _)| *from >= found) {
+                migrate(&transaction)?;
+            }
+        }
+        transaction.pragma_update(None, "user_version", version)?;
+        transaction.commit()?;
+
+        if found != 0 {
+            tracing::info!(file = connection.path(), from = found, to = version, "store converted");
+        }
+        Ok(())
     }
 }
 
@@ -134,4 +162,32 @@ fn is_new(connection: &Connection) -> Result<bool> {
 
 fn read_pragma(connection: &Connection, name: &str) -> Result<i32> {
     connection.pragma_query_value(None, name, |row| row.get(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ADD_B: Migration = |sql| sql.execute_batch("ALTER TABLE t ADD b DEFAULT 2");
+    const ADD_C: Migration = |sql| sql.execute_batch("ALTER TABLE t ADD c DEFAULT 3");
+    const FAIL: Migration = |sql| sql.execute_batch("DROP TABLE missing");
+
+    fn schema(migrations: &'static [Migration]) -> Schema {
+        let tables = "CREATE TABLE t AS SELECT 1 AS a";
+        Schema { application_id: 0, first_version: 4, migrations, tables }
+    }
+
+    #[test]
+    fn an_interrupted_conversion_starts_again_and_no_step_runs_twice() {
+        let mut connection = Connection::open_in_memory().unwrap();
+        schema(&[]).prepare(&mut connection).unwrap();
+
+        schema(&[ADD_B, FAIL]).prepare(&mut connection).unwrap_err();
+        assert_eq!(read_pragma(&connection, "user_version").unwrap(), 4);
+
+        schema(&[ADD_B]).prepare(&mut connection).unwrap();
+        schema(&[ADD_B, ADD_C]).prepare(&mut connection).unwrap();
+        let sum: i64 = connection.query_row("SELECT a + b + c FROM t", [], |it| it.get(0)).unwrap();
+        assert_eq!(sum, 6);
+    }
 }

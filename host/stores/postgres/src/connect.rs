@@ -7,15 +7,20 @@ use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
 use deadpool::managed::{Manager, Metrics, RecycleError, RecycleResult};
-use pumphouse_contract::TextError;
 use pumphouse_contract::ports::ReadUrl;
+use pumphouse_contract::{TextError, text_error};
+use tokio::sync::Mutex;
+use tokio::time::timeout;
 use tokio_postgres::{Row, Statement};
 
 use crate::advice::describe;
 use crate::login::{Session, log_in};
 use crate::parameter::Parameter;
-use crate::schema;
+use crate::schema::{FIRST_VERSION, VERSION};
 use crate::url::{MAX_CONNECTION_AGE, read_settings};
+use crate::{migrations, schema};
+
+const MAX_CONVERSION_TIME: Duration = Duration::from_mins(10);
 
 /// Makes each commit wait for the disk, because locks and the records of handled messages must
 /// survive a crash of the server. Every value of `synchronous_commit` but `off` does that, so only
@@ -41,8 +46,8 @@ pub enum OpenError {
     Url(TextError),
     /// The database has this schema version, which is too low.
     #[error(
-        "an older pumphouse created the database (schema version {0}), and this one can't convert \
-         it; use another database"
+        "a pumphouse from before the first release created the database (schema version {0}), and \
+         this one can't convert it; run the program that created it, or use another database"
     )]
     OlderSchema(i32),
     /// A newer version of Pumphouse has migrated the database.
@@ -57,11 +62,12 @@ pub enum OpenError {
     },
 }
 
+/// Fails unless this program can use or convert the version.
 pub(crate) fn check_version(found: i32) -> Result<(), OpenError> {
     match found {
-        schema::VERSION => Ok(()),
-        ..schema::VERSION => Err(OpenError::OlderSchema(found)),
-        _ => Err(OpenError::NewerSchema { found, supported: schema::VERSION }),
+        FIRST_VERSION..=VERSION => Ok(()),
+        ..FIRST_VERSION => Err(OpenError::OlderSchema(found)),
+        _ => Err(OpenError::NewerSchema { found, supported: VERSION }),
     }
 }
 
@@ -74,6 +80,8 @@ pub(crate) struct Connector {
     /// The last schema version that a connection or a heartbeat found. Until then, this program's
     /// version.
     schema_version: Arc<AtomicI32>,
+    /// Locked while this host converts the database.
+    converting: Arc<Mutex<()>>,
 }
 
 pub(crate) struct StoreConnection {
@@ -103,20 +111,57 @@ impl Connector {
     /// Checks the URL, without connecting.
     pub(crate) async fn new(read_url: ReadUrl) -> Result<Self, OpenError> {
         let (url, _) = read_settings(read_url.clone()).await.map_err(OpenError::Url)?;
-        let schema_version = Arc::new(schema::VERSION.into());
-        Ok(Self { read_url, location: url.location().into(), schema_version })
+        let schema_version = Arc::new(VERSION.into());
+        Ok(Self {
+            read_url,
+            location: url.location().into(),
+            schema_version,
+            converting: Arc::default(),
+        })
     }
 
     pub(crate) fn set_schema_version(&self, version: i32) {
         self.schema_version.store(version, Ordering::Relaxed);
     }
 
-    /// Fails if the database belongs to another version of Pumphouse.
-    pub(crate) fn check_schema(&self) -> Result<(), OpenError> {
+    /// Waits for a running conversion. Fails if this program can't use or convert the database.
+    pub(crate) async fn wait_for_schema(&self) -> Result<(), OpenError> {
+        let _converting = self.converting.lock().await;
         check_version(self.schema_version.load(Ordering::Relaxed))
     }
 
+    /// Converts the database on a separate task and connection. So the conversion continues when
+    /// the request that has found the old version reaches its time limit.
+    async fn convert(&self, login_timeout: Duration) -> Result<(), TextError> {
+        let converting = self.converting.clone().try_lock_owned();
+        let converting = converting.map_err(|_| "the database is being converted")?;
+        let read_url = self.read_url.clone();
+
+        let conversion = async move {
+            let _converting = converting;
+            let mut session = log_in(read_url, login_timeout).await.map_err(|it| it.text)?;
+            let result = migrations::convert(&mut session.client).await;
+            result.map_err(|error| text_error!("can't convert the database: {}", describe(&error)))
+        };
+        let task = tokio::spawn(timeout(MAX_CONVERSION_TIME, conversion));
+        task.await.map_err(TextError::new)?.map_err(TextError::new)?
+    }
+
     async fn connect(&self, timeout: Duration) -> Result<StoreConnection, TextError> {
+        loop {
+            let (session, found) = self.start_session(timeout).await?;
+            self.set_schema_version(found);
+            check_version(found).map_err(TextError::new)?;
+            if found == VERSION {
+                return Ok(StoreConnection { session, statements: HashMap::new() });
+            }
+            // The conversion ends this session too, so log in again afterwards.
+            self.convert(timeout).await?;
+        }
+    }
+
+    /// Also returns the database's schema version.
+    async fn start_session(&self, timeout: Duration) -> Result<(Session, i32), TextError> {
         let mut session = log_in(self.read_url.clone(), timeout).await.map_err(|it| it.text)?;
         let client = &mut session.client;
 
@@ -132,9 +177,8 @@ impl Connector {
         );
         client.batch_execute(&settings).await.map_err(|error| describe(&error))?;
 
-        self.set_schema_version(schema::create_if_new(client).await.map_err(|it| describe(&it))?);
-        self.check_schema().map_err(TextError::new)?;
-        Ok(StoreConnection { session, statements: HashMap::new() })
+        let found = schema::create_if_new(client).await.map_err(|it| describe(&it))?;
+        Ok((session, found))
     }
 }
 
@@ -167,7 +211,7 @@ impl Manager for PoolManager {
     ) -> RecycleResult<TextError> {
         let is_usable = !connection.session.client.is_closed()
             && used.age() < MAX_CONNECTION_AGE
-            && self.connector.check_schema().is_ok();
+            && self.connector.schema_version.load(Ordering::Relaxed) == VERSION;
         if is_usable { Ok(()) } else { Err(RecycleError::message("replaced")) }
     }
 }

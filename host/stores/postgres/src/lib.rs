@@ -19,7 +19,7 @@
 //! failure, a host could insert a duplicate row meanwhile, and the restore couldn't create the
 //! index.
 //!
-//! From the bottom up: `url`, `login`, `schema` and `connect` open connections. `database` runs a
+//! From the bottom up: `url`, `login`, `schema`, `migrations` and `connect` open connections. `database` runs a
 //! statement on a pool of them, and `batch` lets many messages share one statement. Above that,
 //! each part of the store has a module. For example, `keys` has the locks and the records of
 //! handled messages (*marks*), and `cluster` has the hosts and pauses. The tables are in
@@ -38,6 +38,7 @@ mod key_hash;
 mod keys;
 pub mod login;
 mod logs;
+mod migrations;
 mod parameter;
 mod purge;
 mod rehearsal;
@@ -95,14 +96,14 @@ const LOG_CONNECTIONS: usize = 1;
 /// For writing the figures of the last hour. A second pool of this size reads them.
 const TIMELINE_CONNECTIONS: usize = 1;
 
-/// Connects to a database, and creates the schema `pumphouse` in it. If the database is
+/// Connects to a database, and creates or converts the schema `pumphouse` in it. If the database is
 /// away or refuses the connection, the store's requests fail until that changes.
 ///
 /// `read_url` returns a URL such as `postgres://USER:PASSWORD@HOST/DATABASE`. It may block. It is
 /// called for each new connection, so the password can change while the host runs.
 ///
 /// # Errors
-/// The URL is invalid, or the schema belongs to another version of Pumphouse.
+/// The URL is invalid, or this program can't use or convert the schema.
 pub async fn open(
     read_url: impl Fn() -> Result<String, TextError> + Send + Sync + 'static,
 ) -> Result<Store, OpenError> {
@@ -110,9 +111,9 @@ pub async fn open(
     let pool = |connections| Database::new(connector.clone(), connections, REQUEST_TIMEOUT);
     let database = Arc::new(pool(KEY_CONNECTIONS));
 
-    // The first connection creates the schema, or reads its version.
+    // The first connection creates the schema, converts it, or reads its version.
     let _ = database.query("SELECT", &[]).await;
-    connector.check_schema()?;
+    connector.wait_for_schema().await?;
 
     tokio::spawn(purge::run(Arc::downgrade(&database)));
     // A failed heartbeat also counts as a failure of the locks and marks. So the subscriptions that

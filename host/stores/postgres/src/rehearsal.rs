@@ -9,10 +9,14 @@ use crate::advice::describe;
 use crate::connect::check_version;
 use crate::database::REQUEST_TIMEOUT;
 use crate::login::{LoginError, log_in};
-use crate::schema;
+use crate::schema::{FIRST_VERSION, VERSION};
+use crate::{migrations, schema};
 
 const CANNOT_CREATE: &str = "the role may not create the store's tables; grant it CREATE on the \
     database, or on a schema named pumphouse";
+
+const CANNOT_CONVERT: &str = "the role may not convert the store's tables to this release; make it \
+    their owner, and grant it CREATE on the schema pumphouse";
 
 /// Why a host couldn't use a database as its store.
 #[derive(Debug, thiserror::Error)]
@@ -37,7 +41,7 @@ impl From<tokio_postgres::Error> for RehearsalError {
     }
 }
 
-/// Checks the login, and that the store's tables have our version or can be created.
+/// Checks the login, and that the store's tables have our version, or can be created or converted.
 ///
 /// # Errors
 /// A host couldn't use the store now.
@@ -45,6 +49,9 @@ pub async fn rehearse(read_url: ReadUrl) -> Result<(), RehearsalError> {
     let check = async {
         let session = log_in(read_url, REQUEST_TIMEOUT).await?;
         let result = match schema::read_version(&session.client).await? {
+            Some(FIRST_VERSION..VERSION) if !migrations::may_convert(&session.client).await? => {
+                Err(CANNOT_CONVERT.into())
+            }
             Some(found) => check_version(found).map_err(TextError::new),
             None if schema::may_create(&session.client).await? => Ok(()),
             None => Err(CANNOT_CREATE.into()),

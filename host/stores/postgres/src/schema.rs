@@ -2,12 +2,15 @@
 
 use tokio_postgres::{Client, Error, GenericClient};
 
-/// The only schema version that this program can use. Increase it with each change to `schema.sql`.
-/// Nothing converts an older database yet.
+/// The version of `schema.sql`. Each change to that file, or to the JSON in its tables, needs a
+/// higher version and a step in `migrations.rs`.
 pub(crate) const VERSION: i32 = 17;
+/// The oldest version that this program converts.
+pub(crate) const FIRST_VERSION: i32 = 16;
 
-/// An advisory lock, so that only one host creates the tables. The number is "PUMP" in ASCII.
-const LOCK: &str = "SELECT pg_advisory_xact_lock(1347767632)";
+/// An advisory lock, so that only one host creates or converts the tables. The number is "PUMP" in
+/// ASCII.
+pub(crate) const LOCK: &str = "SELECT pg_advisory_xact_lock(1347767632)";
 
 /// Creates the schema and the table with its version. It avoids `CREATE SCHEMA IF NOT EXISTS`,
 /// which needs the privilege to create schemas even if the schema exists.

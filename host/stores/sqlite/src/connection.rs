@@ -14,7 +14,7 @@ pub(crate) fn connect(path: &Path, settings: &str, schema: &Schema) -> Result<Co
 
     // Apply the settings only after that check, because some of them write to the file.
     connection.execute_batch(settings)?;
-    schema.create_if_new(&mut connection)?;
+    schema.prepare(&mut connection)?;
     Ok(connection)
 }
 

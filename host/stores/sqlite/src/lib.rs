@@ -59,15 +59,15 @@ use crate::tenants::TenantDatabase;
 /// Checks all files of the store in `directory`, and changes nothing. Blocks.
 ///
 /// # Errors
-/// A newer version of Pumphouse wrote one of them.
-pub fn refuse_newer(directory: &Path) -> Result<(), StoreOpenError> {
+/// This program would misread one of them.
+pub fn check_files(directory: &Path) -> Result<(), StoreOpenError> {
     for (file, schema) in [
         (DATABASE_FILE, keys::database::SCHEMA),
         (dead_letters::FILE, dead_letters::SCHEMA),
         (tenants::FILE, tenants::SCHEMA),
     ] {
         let path = directory.join(file);
-        schema.refuse_newer(&path).map_err(|mismatch| StoreOpenError::Schema { path, mismatch })?;
+        schema.check_file(&path).map_err(|mismatch| StoreOpenError::Schema { path, mismatch })?;
     }
     Ok(())
 }
@@ -78,7 +78,7 @@ pub fn refuse_newer(directory: &Path) -> Result<(), StoreOpenError> {
 ///
 /// # Errors
 /// Fails if the directory can't be created, or if a file can't be opened, belongs to another
-/// program or was written by another version.
+/// program or has a version that this program can't convert.
 pub fn open(directory: &Path) -> Result<Store, StoreOpenError> {
     open_with(directory, Some(directory))
 }

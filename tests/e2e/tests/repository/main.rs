@@ -5,3 +5,4 @@
 mod dependencies;
 mod pages;
 mod style;
+mod wit;

@@ -28,8 +28,12 @@ pub(super) const RESERVE_FILE: &str = "broker.reserve";
 /// The size of the reserve file: twice the size that the log reaches before a checkpoint.
 pub(super) const RESERVE_BYTES: usize = 8 << 20;
 
-pub(super) const SCHEMA: Schema =
-    Schema { application_id: 0, version: 1, tables: include_str!("schema.sql") };
+pub(super) const SCHEMA: Schema = Schema {
+    application_id: 0,
+    first_version: 1,
+    migrations: &[],
+    tables: include_str!("schema.sql"),
+};
 
 /// Number of pages in the write-ahead log, of 4 KiB each, that triggers a checkpoint.
 const MAX_WAL_PAGES: i64 = 1_000;
@@ -124,7 +128,7 @@ impl Database {
         if let Some(mismatch) = SCHEMA.mismatch(&connection).map_err(open_error)? {
             return Err(BrokerError::Schema { path, mismatch });
         }
-        SCHEMA.create_if_new(&mut connection).map_err(open_error)?;
+        SCHEMA.prepare(&mut connection).map_err(open_error)?;
 
         let last = connection
             .query_row("SELECT coalesce(max(seq), 0) FROM message", [], |row| row.get(0))

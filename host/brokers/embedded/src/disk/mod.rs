@@ -39,11 +39,11 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    /// Fails if a newer version wrote the database in `directory`. Blocks.
-    pub(crate) fn refuse_newer(directory: &Path) -> Result<(), BrokerError> {
+    /// Fails if this program would misread the database in `directory`. Blocks.
+    pub(crate) fn check_file(directory: &Path) -> Result<(), BrokerError> {
         let path = directory.join(database::FILE);
         database::SCHEMA
-            .refuse_newer(&path)
+            .check_file(&path)
             .map_err(|mismatch| BrokerError::Schema { path, mismatch })
     }
 

@@ -9,7 +9,7 @@ use pumphouse_config::{Config, EffectiveSubscription, Secret};
 use pumphouse_contract::{Rule, with_causes};
 use pumphouse_reader::units::format_duration;
 use pumphouse_reader::{Code, Diagnostic, join};
-use pumphouse_runtime::{Inspection, Note, NoteKind, refuse_newer_state, rehearse};
+use pumphouse_runtime::{Inspection, Note, NoteKind, check_state_folder, rehearse};
 use serde_json::{Value, json};
 
 use super::grants;
@@ -113,7 +113,7 @@ impl Rehearsal {
 
 async fn check_state(config: &Config) -> Vec<Note> {
     let mut notes = Vec::new();
-    if let Err(error) = refuse_newer_state(&config.host.state) {
+    if let Err(error) = check_state_folder(&config.host.state) {
         notes.push(Note { kind: NoteKind::Error, text: error.to_string() });
     }
     // The check of the configuration has already reported the other secrets that can't be read.

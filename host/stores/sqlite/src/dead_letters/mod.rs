@@ -49,8 +49,12 @@ const SETTINGS: &str = "
     PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA journal_size_limit = 16777216;
     PRAGMA foreign_keys = ON;";
 
-pub(crate) const SCHEMA: Schema =
-    Schema { application_id: 0, version: 6, tables: include_str!("schema.sql") };
+pub(crate) const SCHEMA: Schema = Schema {
+    application_id: 0,
+    first_version: 6,
+    migrations: &[],
+    tables: include_str!("schema.sql"),
+};
 
 // The numbers of `state` are those of `EntryState`: 0 waiting, 1 resolved, 2 removed, 3 missing.
 

@@ -27,8 +27,12 @@ const GENERATION_FILE: &str = "state.opening";
 const MAX_GENERATION_GAP: i64 = 1000;
 
 /// The application id is "PUMP" in ASCII.
-pub(crate) const SCHEMA: Schema =
-    Schema { application_id: 0x5055_4d50, version: 4, tables: include_str!("schema.sql") };
+pub(crate) const SCHEMA: Schema = Schema {
+    application_id: 0x5055_4d50,
+    first_version: 4,
+    migrations: &[],
+    tables: include_str!("schema.sql"),
+};
 
 /// How long a statement waits if another program, such as a backup, has locked the database.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -60,7 +64,7 @@ impl Database {
             return Err(StoreOpenError::Schema { path: path.to_owned(), mismatch });
         }
         configure(&connection).map_err(open_error)?;
-        SCHEMA.create_if_new(&mut connection).map_err(open_error)?;
+        SCHEMA.prepare(&mut connection).map_err(open_error)?;
         let generation = increment_generation(&mut connection).map_err(open_error)?;
 
         // Move the write-ahead log into the database. If an earlier connection failed to sync the
@@ -84,7 +88,7 @@ impl Database {
     /// Creates a database that SQLite deletes when it's closed.
     pub(crate) fn temporary() -> rusqlite::Result<Self> {
         let mut connection = Connection::open("")?;
-        SCHEMA.create_if_new(&mut connection)?;
+        SCHEMA.prepare(&mut connection)?;
         Ok(Self { connection, files: OpenFiles::at(Path::new("")) })
     }
 

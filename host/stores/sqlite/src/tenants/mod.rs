@@ -2,6 +2,7 @@
 //! separate SQLite file, so that a large upload never delays deduplication.
 
 mod logs;
+mod migrations;
 mod records;
 mod secrets;
 mod timeline;
@@ -32,8 +33,12 @@ const SETTINGS: &str = "
     PRAGMA auto_vacuum = FULL; PRAGMA secure_delete = ON; PRAGMA foreign_keys = ON;
     PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA journal_size_limit = 16777216;";
 
-pub(crate) const SCHEMA: Schema =
-    Schema { application_id: 0, version: 7, tables: include_str!("schema.sql") };
+pub(crate) const SCHEMA: Schema = Schema {
+    application_id: 0,
+    first_version: 6,
+    migrations: &[migrations::split_values],
+    tables: include_str!("schema.sql"),
+};
 
 /// Opens its file at the first request, and again after an error.
 pub(crate) struct TenantDatabase {

@@ -37,7 +37,7 @@ async fn an_index_of_another_version_is_refused_and_keeps_its_entries() {
 
     let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
     file.execute_batch("PRAGMA user_version = 3").unwrap();
-    assert!(open().counts().await.unwrap_err().text.contains("an older pumphouse"));
+    assert!(open().counts().await.unwrap_err().text.contains("before the first release"));
 
     // 6 is the current version of the schema.
     file.execute_batch("PRAGMA user_version = 6").unwrap();

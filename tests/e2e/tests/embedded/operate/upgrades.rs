@@ -1,6 +1,5 @@
-//! Checks that a host continues from the state of release 0.1, and refuses the state of a newer
-//! release. The recorded state is in `tests/frozen/release-0.1`, where the script `record.sh` shows
-//! what it contains.
+//! Checks that a host continues from what each release has stored, and refuses state that it would
+//! misread. `tests/frozen/README.md` describes the samples.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,8 +11,8 @@ use rusqlite::config::DbConfig;
 use serde_json::Value;
 
 pumphouse_e2e::tests! {
-    a_single_host_continues_from_release_0_1,
-    a_newer_file_stops_the_start_and_no_file_changes,
+    a_single_host_continues_from_every_release,
+    a_file_that_is_too_new_or_too_old_stops_the_start_and_no_file_changes,
     a_newer_file_stops_the_start_while_another_program_has_it_open,
     every_operation_of_release_0_1_still_exists,
 }
@@ -21,17 +20,23 @@ pumphouse_e2e::tests! {
 const BROKER_FILE: &str = "broker/broker.sqlite";
 const FILES: [&str; 4] = [BROKER_FILE, "state.db", "dead-letters.db", "tenants.db"];
 
-fn sample_path(name: &str) -> PathBuf {
-    root().join("tests/frozen/release-0.1").join(name)
+/// The folders in `tests/frozen`, oldest first.
+const RELEASES: [&str; 2] = [FIRST_RELEASE, RELEASE_0_1];
+const FIRST_RELEASE: &str = "commit-2da0c860";
+/// Also has the configuration that all releases were recorded with.
+const RELEASE_0_1: &str = "release-0.1";
+
+fn sample_path(release: &str, name: &str) -> PathBuf {
+    root().join("tests/frozen").join(release).join(name)
 }
 
-fn sample(name: &str) -> String {
-    fs::read_to_string(sample_path(name)).unwrap()
+fn sample(release: &str, name: &str) -> String {
+    fs::read_to_string(sample_path(release, name)).unwrap()
 }
 
 fn create_env(host_keys: &str, extra: &str) -> TestEnv {
     let host_keys = format!("secrets_key.env = 'SECRETS_KEY'\n{host_keys}");
-    let mut env = TestEnv::with_host(&host_keys, &(sample("common.toml") + extra));
+    let mut env = TestEnv::with_host(&host_keys, &(sample(RELEASE_0_1, "common.toml") + extra));
     env.set_var("SECRETS_KEY", "the-key-of-the-frozen-samples-only");
     env.deploy("conformance.wasm", &guest("conformance"));
     env
@@ -39,20 +44,21 @@ fn create_env(host_keys: &str, extra: &str) -> TestEnv {
 
 /// Creates a SQLite file in the state folder from its recorded dump. `kind` is the dump's folder:
 /// `single` or `shared`.
-fn restore_file(env: &TestEnv, kind: &str, file: &str) {
+fn restore_file(env: &TestEnv, release: &str, kind: &str, file: &str) {
     let path = env.path("state").join(file);
-    let dump = sample(&format!("{kind}/{}.sql", path.file_name().unwrap().display()));
+    let dump = sample(release, &format!("{kind}/{}.sql", path.file_name().unwrap().display()));
     fs::create_dir_all(path.parent().unwrap()).unwrap();
     Connection::open(path).unwrap().execute_batch(&dump).unwrap();
 }
 
-fn restore_single_host() -> TestEnv {
+fn restore_single_host(release: &str) -> TestEnv {
     let env = create_env("", "");
     for file in FILES {
-        restore_file(&env, "single", file);
+        restore_file(&env, release, "single", file);
     }
     fs::create_dir(env.path("state/paused")).unwrap();
-    fs::copy(sample_path("single/paused/orders"), env.path("state/paused/orders")).unwrap();
+    fs::copy(sample_path(release, "single/paused/orders"), env.path("state/paused/orders"))
+        .unwrap();
     env
 }
 
@@ -69,19 +75,20 @@ fn includes(new: &Value, old: &Value) -> bool {
     }
 }
 
-fn start_and_continue(env: &TestEnv, kind: &str) -> Host {
+fn start_and_continue(env: &TestEnv, release: &str, kind: &str) -> Host {
+    let _ = env.command("check", &["--connect"]).ok();
     // The host is ready only if it can load the deployed version and decrypt its secret.
     let host = env.start();
     let _ = env.command("check", &["--connect"]).ok();
 
     let answers: BTreeMap<String, Value> =
-        serde_json::from_str(&sample(&format!("{kind}/answers.json"))).unwrap();
+        serde_json::from_str(&sample(release, &format!("{kind}/answers.json"))).unwrap();
     for (path, old) in answers {
         let new = get(&format!("{}{path}", env.admin())).unwrap().json();
         assert!(includes(&new, &old), "{path} answers {new:#} instead of {old:#}");
     }
 
-    let token = sample(&format!("{kind}/token.txt"));
+    let token = sample(release, &format!("{kind}/token.txt"));
     let caller = get_with_token(&format!("{}/v1/caller", env.admin()), token.trim());
     assert_eq!(caller.unwrap().status, 200);
 
@@ -95,13 +102,41 @@ fn start_and_continue(env: &TestEnv, kind: &str) -> Host {
     assert!(host.log.ids_with_text("repeated").is_empty());
 
     let rollback = env.for_handler("acme/deployed", &["rollback"]).ok();
-    assert!(rollback.stdout.contains(r#"COLOR is back to "red""#), "{rollback:#?}");
+    // The first release didn't record which settings a version had.
+    let has_restored = rollback.stdout.contains(r#"COLOR is back to "red""#);
+    assert_eq!(has_restored, release != FIRST_RELEASE, "{rollback:#?}");
     host
 }
 
-fn a_single_host_continues_from_release_0_1() {
-    let env = restore_single_host();
-    assert_eq!(start_and_continue(&env, "single").stop(), 0);
+/// Describes each column and index of the SQLite files.
+fn describe_tables(env: &TestEnv) -> Vec<String> {
+    let select = "
+        SELECT json_array(s.type, s.name, c.cid, c.name, c.type, c.\"notnull\", c.dflt_value, c.pk)
+        FROM sqlite_schema AS s LEFT JOIN pragma_table_info(s.name) AS c ORDER BY 1";
+    let describe = |file: &&str| {
+        let connection = Connection::open(env.path("state").join(file)).unwrap();
+        let mut select = connection.prepare(select).unwrap();
+        Vec::from_iter(select.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap))
+    };
+    FILES.iter().flat_map(describe).collect()
+}
+
+fn create_tables(env: &TestEnv) {
+    let host = env.spawn();
+    host.wait_for_line("pumphouse started");
+    let _ = env.dead_letters(&[]).ok();
+    assert_eq!(host.stop(), 0);
+}
+
+fn a_single_host_continues_from_every_release() {
+    let new = create_env("", "");
+    create_tables(&new);
+
+    for release in RELEASES {
+        let env = restore_single_host(release);
+        assert_eq!(start_and_continue(&env, release, "single").stop(), 0);
+        assert_eq!(describe_tables(&env), describe_tables(&new), "{release}");
+    }
 }
 
 /// The digest of each file in and below the folder. Doesn't follow the link to the compile cache,
@@ -129,21 +164,25 @@ fn assert_refused(env: &TestEnv, error: &str) {
     assert!(output.code == 78 && output.stderr.contains(error), "{output:#?}");
 }
 
-fn a_newer_file_stops_the_start_and_no_file_changes() {
-    for file in FILES {
-        // After a crash, the newer schema version is only in SQLite's write-ahead log, and not yet
-        // in the main file.
+fn a_file_that_is_too_new_or_too_old_stops_the_start_and_no_file_changes() {
+    let too_new = FILES.map(|file| (file, 999, "a newer pumphouse"));
+    let too_old = ("tenants.db", 5, "a pumphouse from before the first release");
+
+    for (file, version, author) in too_new.into_iter().chain([too_old]) {
+        // After a crash, the schema version is only in SQLite's write-ahead log, and not yet in the
+        // main file.
         for has_crashed in [false, true] {
-            let env = restore_single_host();
+            // These files could be converted, which must not happen either.
+            let env = restore_single_host(FIRST_RELEASE);
             let state = env.path("state");
             fs::write(state.join("host.lock"), "").unwrap();
-            let newer = Connection::open(state.join(file)).unwrap();
-            newer.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, has_crashed).unwrap();
-            newer.pragma_update(None, "user_version", 999).unwrap();
-            drop(newer);
+            let other = Connection::open(state.join(file)).unwrap();
+            other.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, has_crashed).unwrap();
+            other.pragma_update(None, "user_version", version).unwrap();
+            drop(other);
             let before = digests_in(&state);
 
-            let error = format!("{file}: a newer pumphouse wrote the file (schema version 999)");
+            let error = format!("{file}: {author} wrote the file (schema version {version})");
             assert_refused(&env, &error);
             assert_eq!(digests_in(&state), before, "{file}");
         }
@@ -151,7 +190,7 @@ fn a_newer_file_stops_the_start_and_no_file_changes() {
 }
 
 fn a_newer_file_stops_the_start_while_another_program_has_it_open() {
-    let env = restore_single_host();
+    let env = restore_single_host(RELEASE_0_1);
     let other = Connection::open(env.path("state/tenants.db")).unwrap();
     // In WAL mode, even an idle connection holds a lock on the file.
     other.pragma_update(None, "journal_mode", "WAL").unwrap();
@@ -163,7 +202,7 @@ fn a_newer_file_stops_the_start_while_another_program_has_it_open() {
 fn every_operation_of_release_0_1_still_exists() {
     let text = fs::read_to_string(root().join("docs/openapi.json")).unwrap();
     let api: Value = serde_json::from_str(&text).unwrap();
-    for operation in sample("operations.txt").lines() {
+    for operation in sample(RELEASE_0_1, "operations.txt").lines() {
         let (method, path) = operation.split_once(' ').unwrap();
         assert!(api["paths"][path][method].is_object(), "`{operation}` no longer exists");
     }
@@ -171,69 +210,138 @@ fn every_operation_of_release_0_1_still_exists() {
 
 #[cfg(feature = "cloud")]
 pub(crate) mod shared {
-    use pumphouse_e2e::TIMEOUT;
     use pumphouse_e2e::script::done;
+    use pumphouse_e2e::{TIMEOUT, TestEnv};
     use pumphouse_test_brokers::Postgres;
     use rusqlite::Connection;
+    use tokio::runtime::Runtime;
 
     use super::{
-        BROKER_FILE, assert_refused, create_env, restore_file, sample, start_and_continue,
+        BROKER_FILE, FIRST_RELEASE, RELEASE_0_1, RELEASES, assert_refused, create_env,
+        create_tables, restore_file, sample, start_and_continue,
     };
 
     pumphouse_e2e::tests! {
-        a_host_with_a_shared_store_continues_from_release_0_1: postgres,
-        newer_state_is_refused_before_the_shared_store_changes: postgres,
+        a_host_with_a_shared_store_continues_from_every_release: postgres,
+        a_host_that_is_killed_during_a_conversion_finishes_it_at_its_next_start: postgres,
+        state_that_is_too_new_or_too_old_is_refused_before_the_shared_store_changes: postgres,
     }
 
-    fn newer_state_is_refused_before_the_shared_store_changes() {
-        let runtime = tokio::runtime::Runtime::new().unwrap();
-        let server = runtime.block_on(Postgres::start()).unwrap();
-        let store = runtime.block_on(server.create_database()).unwrap();
-        let client = runtime.block_on(Postgres::connect(&store)).unwrap();
-        let mut env = create_env("store.env = 'STORE_URL'", "");
-        env.set_var("STORE_URL", &store);
+    /// Describes each column, index, trigger and function.
+    const DESCRIBE_TABLES: &str = "
+        SELECT string_agg(line, E'\n' ORDER BY line) FROM (
+            SELECT concat_ws(' ', table_name, rank() OVER own, column_name, data_type, is_nullable,
+                column_default, collation_name)
+            FROM information_schema.columns WHERE table_schema = 'pumphouse'
+            WINDOW own AS (PARTITION BY table_name ORDER BY ordinal_position)
+            UNION SELECT indexdef FROM pg_indexes WHERE schemaname = 'pumphouse'
+            UNION SELECT pg_get_triggerdef(oid) FROM pg_trigger WHERE NOT tgisinternal
+            UNION SELECT proname || prosrc FROM pg_proc WHERE pronamespace = 'pumphouse'::regnamespace
+        ) AS lines (line)";
 
-        restore_file(&env, "single", "tenants.db");
+    /// A new server with an empty database for the store.
+    struct Server {
+        postgres: Postgres,
+        store: String,
+        runtime: Runtime,
+    }
+
+    impl Server {
+        fn start() -> Self {
+            let runtime = Runtime::new().unwrap();
+            let postgres = runtime.block_on(Postgres::start()).unwrap();
+            let store = runtime.block_on(postgres.create_database()).unwrap();
+            Self { postgres, store, runtime }
+        }
+
+        fn execute(&self, url: &str, statements: &str) {
+            let client = self.runtime.block_on(Postgres::connect(url)).unwrap();
+            self.runtime.block_on(client.batch_execute(statements)).unwrap();
+        }
+
+        fn select_text(&self, statement: &str) -> String {
+            let client = self.runtime.block_on(Postgres::connect(&self.store)).unwrap();
+            self.runtime.block_on(client.query_one(statement, &[])).unwrap().get(0)
+        }
+
+        fn create_env(&self, extra: &str) -> TestEnv {
+            let mut env = create_env("store.env = 'STORE_URL'", extra);
+            env.set_var("STORE_URL", &self.store);
+            env
+        }
+
+        fn restore(&self, release: &str) -> TestEnv {
+            let ledger = format!("postgres://ledger:ledger@{}/ledger", self.postgres.address());
+            self.execute(&self.store, "CREATE USER ledger PASSWORD 'ledger'");
+            self.execute(&self.store, "CREATE DATABASE ledger OWNER ledger");
+            self.execute(&self.store, &sample(release, "shared/store.sql"));
+            self.execute(&ledger, &sample(release, "shared/ledger.sql"));
+
+            let mut env = self.create_env(&sample(RELEASE_0_1, "ledger.toml"));
+            env.set_var("LEDGER_URL", &ledger);
+            restore_file(&env, release, "shared", BROKER_FILE);
+            env
+        }
+    }
+
+    fn state_that_is_too_new_or_too_old_is_refused_before_the_shared_store_changes() {
+        let server = Server::start();
+        let env = server.create_env("");
+
+        restore_file(&env, RELEASE_0_1, "single", "tenants.db");
         let file = env.path("state/tenants.db");
         Connection::open(&file).unwrap().pragma_update(None, "user_version", 999).unwrap();
         assert_refused(&env, "tenants.db: a newer pumphouse wrote the file");
         std::fs::remove_file(file).unwrap();
 
+        // This fails unless the database is still empty.
         let newer = "CREATE SCHEMA pumphouse;
             CREATE TABLE pumphouse.migrations AS SELECT 999 AS version";
-        runtime.block_on(client.batch_execute(newer)).expect("the database is still empty");
+        server.execute(&server.store, newer);
         assert_refused(&env, "host.store: the database has schema version 999");
+
+        server.execute(&server.store, "UPDATE pumphouse.migrations SET version = 15");
+        assert_refused(&env, "before the first release created the database (schema version 15)");
     }
 
-    fn a_host_with_a_shared_store_continues_from_release_0_1() {
-        let runtime = tokio::runtime::Runtime::new().unwrap();
-        let server = runtime.block_on(Postgres::start()).unwrap();
-        let execute = |url: &str, statements: &str| {
-            let client = runtime.block_on(Postgres::connect(url)).unwrap();
-            runtime.block_on(client.batch_execute(statements)).unwrap();
-        };
-        let store = runtime.block_on(server.create_database()).unwrap();
-        let ledger = format!("postgres://ledger:ledger@{}/ledger", server.address());
-        execute(&store, "CREATE USER ledger PASSWORD 'ledger'");
-        execute(&store, "CREATE DATABASE ledger OWNER ledger");
-        execute(&store, &sample("shared/store.sql"));
-        execute(&ledger, &sample("shared/ledger.sql"));
+    fn a_host_that_is_killed_during_a_conversion_finishes_it_at_its_next_start() {
+        let server = Server::start();
+        let env = server.restore(FIRST_RELEASE);
 
-        let mut env = create_env("store.env = 'STORE_URL'", &sample("ledger.toml"));
-        env.set_var("STORE_URL", &store);
-        env.set_var("LEDGER_URL", &ledger);
-        restore_file(&env, "shared", BROKER_FILE);
-        let host = start_and_continue(&env, "shared");
+        // The conversion changes other tables first, and then waits for this one.
+        let blocker = server.runtime.block_on(Postgres::connect(&server.store)).unwrap();
+        let lock = blocker.batch_execute("BEGIN; LOCK pumphouse.handler_values IN SHARE MODE");
+        server.runtime.block_on(lock).unwrap();
 
-        // The recorded database says that order 1 was handled. That record (its mark) contains the
-        // event that the handler published. A duplicate of the order must make the host publish
-        // that event again, with the same idempotency key.
-        env.publish_with("ledger", &["--header", "order=1"], &done());
-        host.wait_until(TIMEOUT, "the mark's message", || env.peek("events").len() == 2);
-        let events = env.peek("events");
-        for field in ["headers", "content_type", "ordering_key", "body"] {
-            assert_eq!(events[0][field], events[1][field]);
+        let host = env.spawn();
+        let waiting = "SELECT count(*)::text FROM pg_locks WHERE NOT granted";
+        host.wait_until(TIMEOUT, "the conversion", || server.select_text(waiting) != "0");
+        host.kill();
+        drop(blocker);
+
+        assert_eq!(start_and_continue(&env, FIRST_RELEASE, "shared").stop(), 0);
+    }
+
+    fn a_host_with_a_shared_store_continues_from_every_release() {
+        let new = Server::start();
+        create_tables(&new.create_env(""));
+
+        for release in RELEASES {
+            let server = Server::start();
+            let env = server.restore(release);
+            let host = start_and_continue(&env, release, "shared");
+            assert_eq!(server.select_text(DESCRIBE_TABLES), new.select_text(DESCRIBE_TABLES));
+
+            // The recorded database says that order 1 was handled. That record (its mark) contains
+            // the event that the handler published. A duplicate of the order must make the host
+            // publish that event again, with the same idempotency key.
+            env.publish_with("ledger", &["--header", "order=1"], &done());
+            host.wait_until(TIMEOUT, "the mark's message", || env.peek("events").len() == 2);
+            let events = env.peek("events");
+            for field in ["headers", "content_type", "ordering_key", "body"] {
+                assert_eq!(events[0][field], events[1][field]);
+            }
+            assert_eq!(host.stop(), 0);
         }
-        assert_eq!(host.stop(), 0);
     }
 }

@@ -2,14 +2,17 @@
 # Records what the `pumphouse` on the search path stores and answers, as a single host and with a
 # shared store. tests/e2e/tests/embedded/operate/upgrades.rs continues from there.
 #
-# The first release freezes this folder. Never record it again afterwards: a release that changes a
-# format gets a copy. ack.wasm is guests/testing/hostile/wat/handlers/ack.wat, because it is small.
-#
-# Usage: record.sh HOST:PORT GUEST. The address is that of a new PostgreSQL server that trusts the
-# user postgres. GUEST is the absolute path of a current conformance.wasm.
+# Usage: record.sh FOLDER HOST:PORT GUEST. FOLDER is the name of a new folder next to this script.
+# The address is that of a new PostgreSQL server that trusts the user postgres. GUEST is the absolute
+# path of a current conformance.wasm.
 set -euo pipefail
 
-here=$(cd "$(dirname "$0")" && pwd)
+frozen=$(cd "$(dirname "$0")" && pwd)
+inputs=$frozen/release-0.1
+samples=$frozen/$1
+shift
+# Fails if the folder exists, so that no sample is ever recorded over.
+mkdir "$samples"
 work=$(mktemp -d)
 trap 'jobs -pr | xargs -r kill; wait; rm -r "$work"' EXIT
 
@@ -23,10 +26,10 @@ get() { curl -fsS --noproxy '*' -H "Authorization: Bearer $(cat state/admin.toke
 
 fill() {
     # An empty custom section makes another version.
-    for name in a b; do { cat "$here/ack.wasm"; printf '\0\2\1%s' $name; } > $name.wasm; done
+    for name in a b; do { cat "$inputs/ack.wasm"; printf '\0\2\1%s' $name; } > $name.wasm; done
     pumphouse tenants reset acme
     pumphouse settings set --handler acme/deployed COLOR red
-    pumphouse deploy --handler acme/deployed "$here/ack.wasm"
+    pumphouse deploy --handler acme/deployed "$inputs/ack.wasm"
     pumphouse deploy --handler acme/deployed a.wasm
     pumphouse settings unset --handler acme/deployed COLOR
     pumphouse rollback --handler acme/deployed
@@ -78,14 +81,14 @@ psql -q "postgres://postgres@$1" -c "CREATE USER ledger PASSWORD 'ledger'" \
     -c 'CREATE DATABASE ledger OWNER ledger' -c 'CREATE DATABASE store'
 
 for kind in single shared; do
-    out=$here/$kind
+    out=$samples/$kind
     mkdir -p "$out" "$work/$kind"
     cd "$work/$kind"
     cp "$2" conformance.wasm
     {
         printf '[host]\nadmin.listen = "%s"\nsecrets_key.env = "SECRETS_KEY"\n' $address
-        if [ $kind = shared ]; then echo 'store.env = "STORE_URL"'; cat "$here/ledger.toml"; fi
-        cat "$here/common.toml"
+        if [ $kind = shared ]; then echo 'store.env = "STORE_URL"'; cat "$inputs/ledger.toml"; fi
+        cat "$inputs/common.toml"
     } > pumphouse.toml
 
     pumphouse run &

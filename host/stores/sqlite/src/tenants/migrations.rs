@@ -1,0 +1,50 @@
+//! Converts `tenants.db` from the formats of older releases.
+
+use pumphouse_store::migrations::{self, DocumentRow, HistoryRow};
+use rusqlite::{Result, Transaction, params};
+
+const SPLIT_TABLES: &str = "
+    DELETE FROM histories;
+    ALTER TABLE histories RENAME number TO revision;
+    ALTER TABLE histories RENAME entries TO history;
+    DELETE FROM handler_values;
+    ALTER TABLE handler_values RENAME TO secrets;
+    CREATE TABLE tenants (name TEXT PRIMARY KEY, suspension TEXT, reset_id INTEGER) STRICT";
+
+/// From 6 to 7.
+pub(super) fn split_values(sql: &Transaction<'_>) -> Result<()> {
+    let histories =
+        select(sql, "SELECT handler, number, desired, entries FROM histories", |row| {
+            let (handler, revision, desired, history) = row.try_into()?;
+            Ok(HistoryRow { handler, revision, desired, history })
+        })?;
+    let values = select(sql, "SELECT handler, revision, document FROM handler_values", |row| {
+        let (name, revision, document) = row.try_into()?;
+        Ok(DocumentRow { name, revision, document })
+    })?;
+    let new = migrations::split_values(histories, values);
+
+    sql.execute_batch(SPLIT_TABLES)?;
+    for row in new.histories {
+        let values = params![row.handler, row.revision, row.desired, row.history];
+        sql.execute("INSERT INTO histories VALUES (?, ?, ?, ?)", values)?;
+    }
+    for row in new.secrets {
+        sql.execute(
+            "INSERT INTO secrets VALUES (?, ?, ?)",
+            (row.name, row.revision, row.document),
+        )?;
+    }
+    for (name, row) in new.tenants {
+        sql.execute("INSERT INTO tenants VALUES (?, ?, ?)", (name, row.suspension, row.reset_id))?;
+    }
+    Ok(())
+}
+
+fn select<T>(
+    sql: &Transaction<'_>,
+    statement: &str,
+    read: fn(&rusqlite::Row<'_>) -> Result<T>,
+) -> Result<Vec<T>> {
+    sql.prepare(statement)?.query_map([], read)?.collect()
+}
