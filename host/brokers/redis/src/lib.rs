@@ -29,11 +29,13 @@
 //! 1. `broker` reads the configuration, and `connection` opens sources and destinations.
 //! 2. `source` receives and settles, and `sink` publishes. `server` has what they share.
 //! 3. `provision` creates and checks streams. `search` decides when a source looks for due entries,
-//!    `watcher` waits for new ones, and `losses` reports deleted ones.
+//!    `watcher` waits for new ones, `archive` copies oversized ones, and `losses` reports deleted
+//!    ones.
 //! 4. `client` connects, `scripts` loads the folder `lua`, and `wire` converts entries to messages
 //!    and back.
 //! 5. `settings` has the plain data.
 
+mod archive;
 mod broker;
 mod client;
 mod connection;

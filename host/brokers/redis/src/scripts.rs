@@ -15,6 +15,7 @@ macro_rules! script {
 
 pub(crate) static RECEIVE: LazyLock<Script> = script!("lua/receive.lua");
 pub(crate) static SETTLE: LazyLock<Script> = script!("lua/settle.lua");
+pub(crate) static ARCHIVE: LazyLock<Script> = script!("lua/archive.lua");
 pub(crate) static DEPTH: LazyLock<Script> = script!("lua/depth.lua");
 pub(crate) static DENIED: LazyLock<Script> = script!("lua/denied.lua");
 

@@ -17,6 +17,7 @@ use pumphouse_contract::{BrokerCount, Delivery, Lease, Message, Receipt};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
+use crate::archive::Archive;
 use crate::client::CallError;
 use crate::losses::Losses;
 use crate::scripts::{RECEIVE, SETTLE};
@@ -86,6 +87,7 @@ pub(crate) struct GroupSource {
     schedule: Mutex<SearchSchedule>,
     watcher: Watcher,
     losses: Losses,
+    archive: Archive,
     state: watch::Sender<State>,
 }
 
@@ -98,6 +100,7 @@ impl GroupSource {
             schedule: Mutex::new(SearchSchedule::new(Instant::now())),
             watcher: Watcher::new(server.client.clone(), stream.name.clone()),
             losses: Losses::new(&stream.name, group),
+            archive: Archive::default(),
             state: watch::Sender::default(),
             server,
             stream,
@@ -175,22 +178,28 @@ impl GroupSource {
             self.schedule.lock().finish(pending, Instant::now());
         }
 
-        let deliveries = entries.into_iter().map(|entry| self.to_delivery(entry, lease));
-        Ok(Poll { deliveries: deliveries.collect(), last_id })
+        let mut deliveries = Vec::with_capacity(entries.len());
+        for entry in entries {
+            let (id, _, fields) = &entry;
+            let mut undecodable = None;
+            if fields.is_empty() {
+                let added = Box::pin(self.archive.add(client, &self.stream, id)).await;
+                let Some(explanation) = added else { continue };
+                undecodable = Some(explanation);
+            }
+            deliveries.push(Delivery { undecodable, ..self.to_delivery(entry, lease) });
+        }
+        Ok(Poll { deliveries, last_id })
     }
 
     fn to_delivery(&self, (id, delivery_count, fields): Entry, lease: Lease) -> Delivery {
-        let undecodable = fields.is_empty().then(|| {
-            let (limits, stream) = (Limits::of(&self.stream), &self.stream.name);
-            format!("the entry has more than {limits}; read it with `XRANGE {stream} {id} {id}`, before the stream is trimmed")
-        });
         let published_at = wire::time_in_id(&id, self.server.clock.wall());
         let message = wire::decode(fields, &self.stream.body_field);
 
         Delivery {
             receipt: format!("{id}/{delivery_count}").into(),
             message: Arc::new(Message { id, published_at, ..message }),
-            undecodable,
+            undecodable: None,
             moved_from: None,
             position: None,
             broker_count: BrokerCount::approximate(delivery_count),
@@ -316,7 +325,7 @@ impl Source for GroupSource {
     }
 
     fn problem(&self) -> Option<String> {
-        self.losses.problem()
+        self.losses.problem().or_else(|| self.archive.problem())
     }
 }
 

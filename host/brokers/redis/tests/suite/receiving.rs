@@ -19,7 +19,8 @@ against_both!(
     the_abandoned_entries_of_an_earlier_consumer_are_taken_over,
     the_receipt_of_an_earlier_delivery_changes_nothing,
     a_waiting_receive_does_not_hold_up_a_settlement,
-    an_entry_that_is_too_large_is_undecodable_and_the_next_one_arrives,
+    an_entry_that_is_too_large_is_copied_once_and_the_next_one_arrives,
+    an_entry_that_is_too_large_stays_pending_until_it_is_copied,
     large_entries_are_spread_over_receives_and_lose_no_delivery,
     the_body_can_be_in_another_field,
 );
@@ -129,7 +130,7 @@ async fn a_waiting_receive_does_not_hold_up_a_settlement(server: Server) {
     assert!(tokio::join!(receive, settle_meanwhile).0.unwrap().is_empty());
 }
 
-async fn an_entry_that_is_too_large_is_undecodable_and_the_next_one_arrives(server: Server) {
+async fn an_entry_that_is_too_large_is_copied_once_and_the_next_one_arrives(server: Server) {
     let streams = Streams::new(&server.url()).await;
     let source = streams.open_source().await;
     add_large(&server, 17 << 20);
@@ -140,11 +141,40 @@ async fn an_entry_that_is_too_large_is_undecodable_and_the_next_one_arrives(serv
     // The first entry is larger than a receive may read, so the others come in the next receive.
     let [large] = receive_now(&*source).await.try_into().unwrap();
     let [many, small] = receive_now(&*source).await.try_into().unwrap();
-    for delivery in [large, many] {
-        let (id, error) = (&delivery.message.id, delivery.undecodable.unwrap());
-        assert!(error.contains(&format!("`XRANGE orders {id} {id}`")), "{error}");
-    }
     assert_eq!(body(&small), "small");
+
+    // Counts the fields and the bytes of their values.
+    let measure = "local fields, bytes = 0, 0
+        for _, entry in ipairs(redis.call('XRANGE', KEYS[1], '-', '+')) do
+          for i = 2, #entry[2], 2 do fields, bytes = fields + 1, bytes + #entry[2][i] end
+        end
+        return { fields, bytes }";
+    for (delivery, size) in [(large, [1, 17 << 20]), (many, [10_001, 10_001])] {
+        release(&*source, &delivery, Duration::ZERO).await;
+        let [again] = receive_now(&*source).await.try_into().unwrap();
+        ack(&*source, &again).await;
+        server.run(&["XDEL", "orders", &again.message.id]);
+
+        let (copy, error) = (format!("orders:too-large:{}", again.message.id), again.undecodable);
+        assert!(error.unwrap().contains(&format!("`XRANGE {copy} - +`")));
+        assert_eq!(server.run(&["EVAL", measure, "1", &copy]), json!(size));
+    }
+}
+
+async fn an_entry_that_is_too_large_stays_pending_until_it_is_copied(server: Server) {
+    let streams = Streams::new(&server.url()).await;
+    let source = streams.open_source().await;
+    add_large(&server, 17 << 20);
+
+    server.run_line("ACL SETUSER default resetkeys ~orders");
+    let received = source.receive(request(1, Duration::ZERO, Duration::from_secs(2))).await;
+    assert!(received.unwrap().is_empty());
+    assert!(source.problem().unwrap().contains("stays pending until the host can copy it"));
+
+    server.run_line("ACL SETUSER default ~orders*");
+    let received = source.receive(request(1, Duration::from_secs(20), LEASE)).await;
+    assert!(received.unwrap()[0].undecodable.is_some());
+    assert_eq!(source.problem(), None);
 }
 
 async fn large_entries_are_spread_over_receives_and_lose_no_delivery(server: Server) {
