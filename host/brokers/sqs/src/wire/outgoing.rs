@@ -67,10 +67,11 @@ pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessa
     let (text, encoding) = body::encode(&message.body);
     let deduplication_id =
         limits.is_fifo.then(|| deduplication_id(message.deduplication_id.as_deref()));
-    let group_id = deduplication_id.as_ref().map(|id| match &message.ordering_key {
-        Some(key) => to_fifo_id(key),
-        None => format!("{UNORDERED_GROUP}{}", hash_key(id)),
-    });
+    // A standard queue accepts a group too, and then shares its deliveries fairly among the groups.
+    let group_id = match &message.ordering_key {
+        Some(key) => Some(to_fifo_id(key)),
+        None => deduplication_id.as_ref().map(|id| format!("{UNORDERED_GROUP}{}", hash_key(id))),
+    };
     let (is_bare_copy, is_redriven) = (message.is_bare_copy(), is_redriven(&message));
     let mut headers = from_headers(&message.headers);
     if let Some(content_type) = message.content_type {
@@ -90,9 +91,6 @@ pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessa
         trace_header,
     };
     if is_bare_copy || is_redriven {
-        // These messages have no JSON that could hold the ordering key, so send it as the message
-        // group. Standard queues accept a group too, and it doesn't count towards the size.
-        wire.group_id = wire.group_id.or(message.ordering_key.as_deref().map(to_fifo_id));
         pack_redrive_headers(&mut wire, &mut headers);
         let encode = if is_redriven { encode_redriven } else { encode_bare_copy };
         return encode(wire, headers, limits);
@@ -102,7 +100,9 @@ pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessa
         return encode_plain(wire, headers, limits, false);
     };
     let mut packed = Packed::new(&rejection);
-    packed.ordering_key = message.ordering_key.filter(|key| wire.group_id.as_ref() != Some(key));
+    // Some compatible servers drop the group of a standard queue.
+    let is_group = |key: &String| limits.is_fifo && wire.group_id.as_ref() == Some(key);
+    packed.ordering_key = message.ordering_key.filter(|key| !is_group(key));
     // One attribute is reserved for the JSON.
     let (attributes, rest) = split_headers(headers, MAX_ATTRIBUTES - 1 - wire.attributes.len());
     wire.attributes.extend(attributes);

@@ -58,13 +58,13 @@ fn c_11_invalid_attributes_are_packed() {
 
 /// The ordering key isn't lost if the destination has no message groups (C-11).
 #[test]
-fn c_11_the_key_is_the_group_of_a_fifo_queue_and_packed_elsewhere() {
+fn c_11_the_key_is_the_group_and_also_packed_on_a_standard_queue() {
     let wire = encode(sample_copy(Headers::new(), b"text"), FIFO).expect("it fits");
     assert_eq!(wire.group_id.as_deref(), Some("key"));
     assert_eq!(wire.deduplication_id.as_deref(), Some("orders/m-1/DeliveryError"));
     assert_eq!(packed_in(&wire).ordering_key, None);
     let wire = encode(sample_copy(Headers::new(), b"text"), QUEUE).expect("it fits");
-    assert_eq!((wire.group_id.as_deref(), wire.deduplication_id.as_deref()), (None, None));
+    assert_eq!((wire.group_id.as_deref(), wire.deduplication_id.as_deref()), (Some("key"), None));
     assert_eq!(packed_in(&wire).ordering_key.as_deref(), Some("key"));
 }
 

@@ -175,3 +175,15 @@ async fn a_depth_counts_waiting_leased_and_delayed_messages(endpoint: &str) {
     let depth = sink.depth().await.expect("a depth");
     assert_eq!((depth.messages, depth.oldest_age), (Some(3), None::<Duration>));
 }
+
+/// fauxqs drops the group of a standard queue.
+#[tokio::test]
+async fn a_standard_queue_gets_the_key_as_the_group() {
+    let (sqs, queue) = (connect(&common::elasticmq().await).await, unique("fair"));
+    let source = source(&sqs, &queue).await;
+    let message = pumphouse_test_support::keyed("text", "alice");
+    sink(&sqs, &queue).await.publish(message).await.expect("published");
+
+    let delivery = receive_one(source.as_ref(), LEASE).await;
+    assert_eq!(delivery.message.ordering_key.as_deref(), Some("alice"));
+}
