@@ -67,6 +67,7 @@
 //! - [`attributes`] converts headers to a broker's attributes and back. [`packed`] is the format
 //!   for those that don't fit.
 //! - [`batch`] lets concurrent publishes share requests.
+//! - [`subscribers`] stops publishing to a topic that would drop the messages.
 //! - [`delay_queue`] keeps deferred messages in the host, for brokers that can't delay them.
 //! - [`keys`] reads the keys that several brokers have, such as `tls`. [`tls`] then encrypts
 //!   their connections.
@@ -85,6 +86,7 @@ mod error;
 pub mod keys;
 pub mod packed;
 mod settings;
+pub mod subscribers;
 pub mod tls;
 
 use std::fmt;

@@ -1,6 +1,5 @@
 //! Connects to Pub/Sub.
 
-use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -79,10 +78,6 @@ pub struct Pubsub {
     /// Google's REST clients, shared by the startup checks of all subscriptions.
     pub(crate) admin: Arc<OnceCell<AdminClients>>,
     pub(crate) credentials: Credentials,
-    /// The full names of topics that were last seen missing or without a subscription. If a topic
-    /// has no subscription, Pub/Sub confirms a publish but discards the message. So sinks check
-    /// these topics again before they publish.
-    pub(crate) unsubscribed: Arc<Mutex<HashSet<String>>>,
     /// The host's memory budget for messages. Each stream derives from it how many bytes the
     /// service may push.
     pub(crate) message_memory: MessageMemory,
@@ -137,7 +132,6 @@ impl Pubsub {
             publish_channel: open_channel(&endpoint, &timeouts)?,
             admin: Arc::default(),
             credentials,
-            unsubscribed: Arc::default(),
             message_memory: MessageMemory::default(),
             project,
             endpoint,

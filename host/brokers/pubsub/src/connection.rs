@@ -58,9 +58,7 @@ impl Pubsub {
         }
     }
 
-    /// Repeats the checks of [`sink`](Self::sink). Creates nothing and logs nothing. If the topic
-    /// has lost its subscriptions, it would drop messages. This connection then refuses to publish
-    /// to it until it gets a new subscription.
+    /// Repeats the checks of [`sink`](Self::sink). Creates nothing and logs nothing.
     ///
     /// # Errors
     /// The same as [`sink`](Self::sink).

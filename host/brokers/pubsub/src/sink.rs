@@ -1,16 +1,16 @@
 //! Publishes messages to a topic.
 
-use futures_util::FutureExt;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PublishRequest, PubsubMessage};
+use pumphouse_broker_common::ErrorKind;
 use pumphouse_broker_common::batch::{BatchLimits, BatchSender, Batcher, SendResult, unconfirmed};
-use pumphouse_broker_common::{ErrorKind, ProvisionError, with_timeout};
+use pumphouse_broker_common::subscribers::SubscriberCheck;
 use pumphouse_contract::ports::{BoxFuture, PublishError, Sink};
 use pumphouse_contract::{Outgoing, TextError};
 use tonic::{Code, Status};
 
 use crate::calls::{CallError, from_status};
 use crate::outgoing::{WireMessage, encode};
-use crate::provision::Admin;
+use crate::provision::keeps_messages;
 use crate::settings::MAX_MESSAGE_BYTES;
 use crate::{Pubsub, SinkSpec};
 
@@ -22,7 +22,11 @@ pub(crate) struct PubsubSink {
 
 impl PubsubSink {
     pub(crate) fn new(pubsub: &Pubsub, spec: &SinkSpec) -> Self {
-        let sender = TopicSender { topic: pubsub.topic_name(&spec.topic), pubsub: pubsub.clone() };
+        let sender = TopicSender {
+            topic: pubsub.topic_name(&spec.topic),
+            pubsub: pubsub.clone(),
+            subscribers: SubscriberCheck::default(),
+        };
         Self { name: spec.topic.clone(), batcher: Batcher::new(sender, pubsub.timeouts.publish) }
     }
 
@@ -46,33 +50,12 @@ struct TopicSender {
     /// The topic's full name.
     topic: String,
     pubsub: Pubsub,
+    subscribers: SubscriberCheck,
 }
 
 impl TopicSender {
-    /// Fails unless the topic has a subscription now. Without one, Pub/Sub would confirm a publish
-    /// and drop the message. Only a topic that was last seen missing or without a subscription gets
-    /// this check. If the credentials don't allow this check, publishing continues.
-    async fn check_subscribed(&self) -> Result<(), CallError> {
-        let admin = Admin::new(&self.pubsub, &self.topic);
-        let check = admin.has_subscription(&self.topic);
-        let problem = match with_timeout(self.pubsub.timeouts.publish / 2, check.map(Ok)).await? {
-            Ok(true) | Err(ProvisionError::Denied { .. }) => {
-                self.pubsub.unsubscribed.lock().remove(&self.topic);
-                return Ok(());
-            }
-            Ok(false) => "the topic has no subscription and would lose the message".to_owned(),
-            Err(error) if error.is_retryable() => {
-                return Err(CallError::unavailable(error.to_string()));
-            }
-            Err(error) => error.to_string(),
-        };
-        Err(CallError::new(ErrorKind::Missing, problem))
-    }
-
     async fn call_publish(&self, messages: &[WireMessage]) -> Result<Vec<String>, CallError> {
-        if self.pubsub.unsubscribed.lock().contains(&self.topic) {
-            self.check_subscribed().await?;
-        }
+        self.subscribers.run(Box::pin(keeps_messages(&self.pubsub, &self.topic))).await?;
 
         let messages = messages.iter().map(|wire| PubsubMessage {
             data: wire.data.clone(),
@@ -110,11 +93,7 @@ impl BatchSender for TopicSender {
         &self,
         messages: &[WireMessage],
     ) -> Result<Vec<SendResult<Self::Status>>, CallError> {
-        let ids = self.call_publish(messages).await.inspect_err(|error| {
-            if error.kind == ErrorKind::Missing {
-                self.pubsub.unsubscribed.lock().insert(self.topic.clone());
-            }
-        })?;
+        let ids = self.call_publish(messages).await?;
 
         // The response lists the ids in the order of the messages. If their number differs, we
         // can't tell which messages were stored.

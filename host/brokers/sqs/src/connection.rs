@@ -77,10 +77,8 @@ impl Sqs {
             Provision::Assume => None,
             _ => Some(admin.ensure_destination_topic(&arn).await?),
         };
-        // Refuse a topic without a subscriber, because SNS would confirm its messages and drop
-        // them. With `Create`, that is likely to happen: the host may just have created the topic
-        // and not yet subscribed its own queues. Or the name is misspelt, and the host has created
-        // a topic that nobody knows.
+        // With `Create`, a topic without a subscriber is likely to be new, perhaps because its name
+        // is misspelt. Report that now, and not after a handler has run.
         if provision == Provision::Create
             && let Some(Warning::Setting(problem)) = admin.check_subscribers(&arn).await?
         {

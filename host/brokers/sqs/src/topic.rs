@@ -14,13 +14,15 @@ use aws_sdk_sns::primitives::Blob;
 use aws_sdk_sns::types::{MessageAttributeValue, PublishBatchRequestEntry};
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_broker_common::batch::{BatchLimits, BatchSender, Batcher, SendResult, unconfirmed};
+use pumphouse_broker_common::subscribers::SubscriberCheck;
 use pumphouse_contract::ports::{BoxFuture, PublishError, Sink};
 use pumphouse_contract::{HeaderValue, Outgoing, TextError};
 
-use crate::Sqs;
 use crate::calls::{CallError, blames_message, entry_error, from_sdk};
 use crate::name::is_fifo;
+use crate::provision::Admin;
 use crate::wire::outgoing::{MAX_MESSAGE_BYTES, QueueLimits, WireMessage, encode};
+use crate::{Provision, Sqs};
 
 /// The HTTP header for an X-Ray trace. It applies to a whole request, so only messages with the
 /// same trace share a batch.
@@ -36,8 +38,9 @@ pub(crate) struct TopicSink {
 }
 
 struct TopicSender {
-    client: aws_sdk_sns::Client,
+    sqs: Sqs,
     arn: String,
+    subscribers: SubscriberCheck,
 }
 
 impl TopicSink {
@@ -51,8 +54,8 @@ impl TopicSink {
             Some(max_bytes) => sqs.size_limits.update(&arn, max_bytes),
             None => Arc::new(AtomicUsize::new(MAX_MESSAGE_BYTES)),
         };
-        let batcher =
-            Batcher::new(TopicSender { client: sqs.sns.clone(), arn }, sqs.timeouts.publish);
+        let sender = TopicSender { sqs: sqs.clone(), arn, subscribers: SubscriberCheck::default() };
+        let batcher = Batcher::new(sender, sqs.timeouts.publish);
         Self { name: name.to_owned(), batcher, max_message_bytes }
     }
 
@@ -116,6 +119,9 @@ impl BatchSender for TopicSender {
     }
 
     async fn send(&self, messages: &[WireMessage]) -> Result<Vec<SendResult<String>>, CallError> {
+        let admin = Admin::new(&self.sqs, &self.arn, Provision::Validate);
+        self.subscribers.run(Box::pin(admin.keeps_messages(&self.arn))).await?;
+
         let entries = messages.iter().enumerate().map(|(index, message)| to_entry(index, message));
         let entries = entries.collect::<Result<_, _>>();
         let entries =
@@ -128,7 +134,7 @@ impl BatchSender for TopicSender {
                 let _ = request.headers_mut().try_insert(TRACE_HEADER, trace.clone());
             }
         };
-        let request = self.client.publish_batch().topic_arn(&self.arn);
+        let request = self.sqs.sns.publish_batch().topic_arn(&self.arn);
         let request = request.set_publish_batch_request_entries(Some(entries));
         let response = request.customize().mutate_request(add_trace).send().await;
         let response = response.map_err(|error| from_sdk(&error))?;

@@ -33,7 +33,6 @@ pub(super) async fn ensure(
     };
     let keeps_messages = (has_retention && !may_create) || admin.has_subscription(topic).await?;
     if !keeps_messages && !may_create {
-        pubsub.unsubscribed.lock().insert(topic.to_owned());
         let problem = format!(
             "topic {topic} has no subscription and no retention, so messages would be lost"
         );
@@ -43,11 +42,23 @@ pub(super) async fn ensure(
         }));
     }
 
-    pubsub.unsubscribed.lock().remove(topic);
     if keeps_messages && subscription.is_none() {
         return Ok(None);
     }
     ensure_reader(admin, topic, &reader, may_create).await
+}
+
+/// Whether a topic exists, and has a subscription or retention.
+pub(crate) async fn keeps_messages(pubsub: &Pubsub, topic: &str) -> Result<bool, ProvisionError> {
+    let admin = Admin::new(pubsub, topic);
+    match admin.has_subscription(topic).await {
+        Ok(true) => Ok(true),
+        // Pub/Sub refuses to list the subscriptions of a missing topic.
+        Ok(false) | Err(ProvisionError::Refused { .. }) => {
+            Ok(admin.find_topic(topic).await?.is_some_and(|it| has_retention(&it)))
+        }
+        Err(error) => Err(error),
+    }
 }
 
 async fn ensure_reader(

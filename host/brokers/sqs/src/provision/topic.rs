@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use aws_sdk_sqs::types::QueueAttributeName;
-use pumphouse_broker_common::{Difference, ErrorKind, Warning, none_if_missing};
+use pumphouse_broker_common::{Difference, Warning, none_if_missing};
 
 use super::policy::{allows, denies, policy_for};
 use super::queue::{Admin, Queue, missing};
@@ -83,30 +83,42 @@ impl Admin<'_> {
         Ok(max_bytes.unwrap_or(DEFAULT_MAX_MESSAGE_BYTES))
     }
 
-    /// Warns if nothing is subscribed to a topic, because SNS still confirms its messages.
+    /// Warns if messages for a topic would have to wait for a subscriber.
     pub(crate) async fn check_subscribers(
         &self,
         arn: &str,
     ) -> Result<Option<Warning>, ProvisionError> {
         let topic = self.resource;
+        match self.keeps_messages(arn).await {
+            Ok(true) => Ok(None),
+            Ok(false) => Ok(Some(Warning::Setting(format!(
+                "topic {topic} has no subscriber, so the handlers that publish to it wait: subscribe a queue to it"
+            )))),
+            Err(ProvisionError::Denied { .. }) => Ok(Some(Warning::Unverified(format!(
+                "whether topic {topic} has a subscription: allow sns:ListSubscriptionsByTopic"
+            )))),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Whether a topic exists, and has a subscriber or an archive.
+    pub(crate) async fn keeps_messages(&self, arn: &str) -> Result<bool, ProvisionError> {
         let request = self.sns(arn).list_subscriptions_by_topic().topic_arn(arn);
-        let page = match self.call(request.send()).await {
-            Ok(page) => page,
-            Err(error) if error.kind == ErrorKind::Denied => {
-                return Ok(Some(Warning::Unverified(format!(
-                    "whether topic {topic} has a subscription: allow sns:ListSubscriptionsByTopic"
-                ))));
-            }
-            Err(error) => return Err(self.error_of("ListSubscriptionsByTopic")(error)),
+        let page = none_if_missing(self.call(request.send()).await);
+        let Some(page) = page.map_err(self.error_of("ListSubscriptionsByTopic"))? else {
+            return Ok(false);
         };
 
         // An unconfirmed subscription has a placeholder instead of an ARN, and gets no messages.
         let mut arns = page.subscriptions().iter().filter_map(|it| it.subscription_arn());
-        let has_subscriber = arns.any(|arn| arn.starts_with("arn:")) || page.next_token().is_some();
-        let text = format!(
-            "topic {topic} has no subscriber, so SNS would drop its messages: subscribe a queue to it"
-        );
-        Ok((!has_subscriber).then_some(Warning::Setting(text)))
+        if arns.any(|arn| arn.starts_with("arn:")) || page.next_token().is_some() {
+            return Ok(true);
+        }
+
+        // Only a FIFO topic can have an archive.
+        let attributes = if is_fifo(arn) { self.topic_attributes(arn).await? } else { None };
+        let policy = attributes.as_ref().and_then(|it| it.get("ArchivePolicy"));
+        Ok(policy.is_some_and(|it| it.contains("MessageRetentionPeriod")))
     }
 
     /// `None` if the topic doesn't exist.

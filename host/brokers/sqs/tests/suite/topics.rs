@@ -254,3 +254,24 @@ async fn without_a_known_limit_the_topic_refuses_a_large_message() {
     let error = sink.publish(outgoing(&"x".repeat(300 << 10))).await.expect_err("too large");
     assert!(matches!(error, PublishError::Refused(..)), "{error}");
 }
+
+#[tokio::test]
+async fn p_7_a_topic_takes_no_message_while_it_has_no_subscriber() {
+    let endpoint = common::fauxqs().await;
+    let (sqs, spec) = (connect(&endpoint).await, topic_spec("left", Envelope::Raw));
+    open(&sqs, &spec).await;
+    let sink = sqs.topic_sink(&arn(&spec), Provision::Validate).await.expect("a sink");
+    sink.publish(outgoing("before")).await.expect("published");
+
+    let list = raw::sns(&endpoint, "ListSubscriptionsByTopic", &[("TopicArn", &arn(&spec))]).await;
+    let list = list.expect("an answer").body;
+    let subscription = list.split(['<', '>']).skip_while(|it| *it != "SubscriptionArn").nth(1);
+    let subscription = [("SubscriptionArn", subscription.expect("a subscription"))];
+    raw::sns(&endpoint, "Unsubscribe", &subscription).await.expect("an answer");
+    let error = sink.publish(outgoing("meanwhile")).await.expect_err("it would be lost");
+    assert!(matches!(error, PublishError::Missing(..)), "{error}");
+
+    open(&sqs, &spec).await;
+    sink.publish(outgoing("after")).await.expect("published");
+    assert_eq!(raw::sqs_depth(&endpoint, &spec.queue).await.expect("a depth"), 2);
+}

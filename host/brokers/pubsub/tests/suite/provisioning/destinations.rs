@@ -95,7 +95,7 @@ async fn a_configured_subscription_must_exist_even_if_the_topic_has_another() {
 }
 
 #[tokio::test]
-async fn a_sink_refuses_messages_while_its_subscription_is_known_to_be_gone() {
+async fn a_sink_refuses_messages_while_its_subscription_is_gone() {
     let (pubsub, raw) = clients().await;
     let id = unique("rejected");
     let spec = SinkSpec::new(&id, Provision::Create);
@@ -103,9 +103,9 @@ async fn a_sink_refuses_messages_while_its_subscription_is_known_to_be_gone() {
     let delete = raw.subscriptions.delete_subscription().set_subscription(subscription(&id));
     delete.send().await.expect("deleted");
 
-    assert_differs(pubsub.validate_topic(&spec).await, "would be lost");
     let error = sink.publish(outgoing("kept")).await.expect_err("it would be lost");
     assert!(matches!(error, PublishError::Missing(..)), "{error}");
+    assert_differs(pubsub.validate_topic(&spec).await, "would be lost");
 
     raw.create_subscription(Subscription::new().set_name(subscription(&id)).set_topic(topic(&id)))
         .await;
