@@ -24,7 +24,7 @@ impl Broker for PgmqBroker {
     fn info(&self) -> BrokerInfo {
         BrokerInfo {
             name: "PostgreSQL",
-            ordering_advice: "set `source.pgmq.ordered = true`",
+            ordering_advice: "remove `source.pgmq.ordered = false`",
             reports_depth: true,
             max_silence: Duration::ZERO,
             ..BrokerInfo::new("pgmq")
@@ -47,7 +47,7 @@ impl Broker for PgmqBroker {
         let order = match table.optional("ordered", boolean()) {
             Some(true) => Order::ByKey,
             Some(false) => Order::Unordered,
-            None => Order::UnorderedWithWarning,
+            None => Order::ByKeyOnceSeen,
         };
         Some(to_source(queue?, order))
     }

@@ -1,7 +1,11 @@
 //! Opens and checks the sources and destinations of one database.
 
+use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
+use parking_lot::Mutex;
 use pumphouse_broker_common::{
     Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo, SourceConfig,
     SourceInfo, Timeouts, Warning,
@@ -13,6 +17,7 @@ use pumphouse_postgres::url::read_settings;
 use crate::pool::Pool;
 use crate::provision::{Access, provision};
 use crate::queue::Queue;
+use crate::rows::{KeyOrder, RowReader};
 use crate::sink::{Counting, PgmqSink};
 use crate::source::{Order, PgmqSource};
 use crate::wire::MAX_BODY_BYTES;
@@ -27,6 +32,8 @@ pub struct Pgmq {
     pool: Arc<Pool>,
     clock: Arc<dyn Clock>,
     timeouts: Timeouts,
+    /// Whether a source with [`Order::ByKeyOnceSeen`] has seen a key, by its queue.
+    has_keys: Mutex<HashMap<String, Arc<AtomicBool>>>,
 }
 
 impl Pgmq {
@@ -34,7 +41,7 @@ impl Pgmq {
     /// `read_url`, so the password can change.
     #[must_use]
     pub fn new(read_url: ReadUrl, clock: Arc<dyn Clock>, timeouts: Timeouts) -> Self {
-        Self { pool: Arc::new(Pool::new(read_url)), clock, timeouts }
+        Self { pool: Arc::new(Pool::new(read_url)), clock, timeouts, has_keys: Mutex::default() }
     }
 
     /// Creates or checks a queue as `mode` says, and opens it for reading.
@@ -48,8 +55,38 @@ impl Pgmq {
         order: Order,
         mode: Provision,
     ) -> Result<Arc<dyn Source>, ProvisionError> {
-        let (queue, _) = self.open(queue, order.into(), mode).await?;
-        Ok(Arc::new(PgmqSource::new(queue, order, self.clock.clone())))
+        Ok(self.open_for_reading(queue, order, mode).await?.source)
+    }
+
+    async fn open_for_reading(
+        &self,
+        name: &str,
+        order: Order,
+        mode: Provision,
+    ) -> Result<OpenSource, ProvisionError> {
+        let (queue, warnings) = self.open(name, self.access(name, order), mode).await?;
+        let order = match order {
+            Order::Unordered => KeyOrder::Never,
+            Order::ByKey => KeyOrder::Always,
+            Order::ByKeyOnceSeen => KeyOrder::OnceSeen {
+                has_keys: self.has_keys(name),
+                creates_index: mode == Provision::Create,
+            },
+        };
+        let source = Arc::new(PgmqSource::new(queue, RowReader::new(order), self.clock.clone()));
+        Ok(OpenSource { source, info: source_info(name, warnings) })
+    }
+
+    fn has_keys(&self, queue: &str) -> Arc<AtomicBool> {
+        self.has_keys.lock().entry(queue.to_owned()).or_default().clone()
+    }
+
+    fn access(&self, queue: &str, order: Order) -> Access {
+        match order {
+            Order::ByKey => Access::ReceiveInOrder,
+            Order::ByKeyOnceSeen if self.has_keys(queue).load(Relaxed) => Access::ReceiveInOrder,
+            Order::ByKeyOnceSeen | Order::Unordered => Access::Receive,
+        }
     }
 
     /// Creates or checks a queue as `mode` says, and opens it for publishing.
@@ -101,12 +138,6 @@ impl Pgmq {
     }
 }
 
-impl From<Order> for Access {
-    fn from(order: Order) -> Self {
-        if order == Order::ByKey { Self::ReceiveInOrder } else { Self::Receive }
-    }
-}
-
 fn holds_dead_letters(sink: &Endpoint) -> bool {
     sink.settings.get::<HoldsDeadLetters>().is_some()
 }
@@ -127,11 +158,7 @@ impl Connection for Pgmq {
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
         Box::pin(async {
             let Endpoint { name, provision, .. } = &source.endpoint;
-            let order: Order = *source.endpoint.settings()?;
-            let (queue, warnings) = self.open(name, order.into(), *provision).await?;
-            let source = Arc::new(PgmqSource::new(queue, order, self.clock.clone()));
-            let info = source_info(name, warnings);
-            Ok(OpenSource { source, info })
+            Ok(self.open_for_reading(name, *source.endpoint.settings()?, *provision).await?)
         })
     }
 
@@ -153,8 +180,8 @@ impl Connection for Pgmq {
     ) -> BoxFuture<'a, Result<SourceInfo, ProvisionError>> {
         Box::pin(async {
             let queue = &source.endpoint;
-            let access =
-                queue.settings.get::<Order>().copied().map_or(Access::Receive, Access::from);
+            let order = queue.settings.get().copied().unwrap_or(Order::Unordered);
+            let access = self.access(&queue.name, order);
             Ok(source_info(&queue.name, self.validate(queue, access).await?))
         })
     }

@@ -6,9 +6,9 @@
 //! statement that leases rows therefore prints only the small ones. A separate statement reads each
 //! large row after the commit.
 
-use std::sync::LazyLock;
-use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -60,10 +60,22 @@ const FULL_SEARCH_PAUSE_FACTOR: u32 = 10;
 /// A message without its id and time. If the message is undecodable, the second value says why.
 pub(crate) type Content = (Message, Option<String>);
 
+/// Whether a [`RowReader`] keeps the order of keys.
+pub(crate) enum KeyOrder {
+    Never,
+    Always,
+    /// From the first message with a key on.
+    OnceSeen {
+        /// Whether that message has come. All sources of a queue share this.
+        has_keys: Arc<AtomicBool>,
+        /// Whether to create the index of keys then.
+        creates_index: bool,
+    },
+}
+
 pub(crate) struct RowReader {
-    lease_statement: String,
-    /// `None` if the source is unordered.
-    key_index: Option<KeyIndex>,
+    order: KeyOrder,
+    key_index: KeyIndex,
     last_slow_receive: Mutex<Option<Instant>>,
     next_full_search: Mutex<Instant>,
     read_statement: String,
@@ -74,17 +86,23 @@ pub(crate) struct RowReader {
 }
 
 impl RowReader {
-    pub(crate) fn new(is_ordered: bool) -> Self {
-        let due =
-            if is_ordered { include_str!("sql/heads.sql") } else { include_str!("sql/due.sql") };
+    pub(crate) fn new(order: KeyOrder) -> Self {
         let print_large = print_sql(0, MAX_JSONB_BYTES, MAX_BODY_BYTES, MAX_HEADER_BYTES);
         Self {
-            lease_statement: lease_sql(due),
-            key_index: is_ordered.then(KeyIndex::default),
+            order,
+            key_index: KeyIndex::default(),
             last_slow_receive: Mutex::default(),
             next_full_search: Mutex::new(Instant::now()),
             read_statement: include_str!("sql/read.sql").to_owned() + &print_large,
             max_batch: AtomicUsize::new(MAX_BATCH),
+        }
+    }
+
+    pub(crate) fn is_ordered(&self) -> bool {
+        match &self.order {
+            KeyOrder::Never => false,
+            KeyOrder::Always => true,
+            KeyOrder::OnceSeen { has_keys, .. } => has_keys.load(Relaxed),
         }
     }
 
@@ -95,8 +113,37 @@ impl RowReader {
         queue: &Queue,
         request: ReceiveRequest,
     ) -> Result<Vec<(Row, Content)>, CallError> {
+        let is_ordered = self.is_ordered();
+        let received = self.lease_and_read(queue, request, is_ordered).await?;
+        let KeyOrder::OnceSeen { has_keys, creates_index } = &self.order else {
+            return Ok(received);
+        };
+        let has_key = |(_, (message, _)): &(Row, Content)| message.ordering_key.is_some();
+        if is_ordered || !received.iter().any(has_key) {
+            return Ok(received);
+        }
+
+        // These rows may have overtaken others with their key, so undo the receive.
+        let is_first = !has_keys.swap(true, Relaxed);
+        let rows = Vec::from_iter(received.into_iter().map(|(row, _)| row));
+        let undone = Box::pin(put_back(queue, &rows)).await;
+        if is_first && *creates_index {
+            // Order works without the index, and the host's checks report that it is missing.
+            let _ = Box::pin(key_index::create_if_possible(queue)).await;
+        }
+        undone?;
+        Box::pin(self.lease_and_read(queue, request, true)).await
+    }
+
+    async fn lease_and_read(
+        &self,
+        queue: &Queue,
+        request: ReceiveRequest,
+        is_ordered: bool,
+    ) -> Result<Vec<(Row, Content)>, CallError> {
         let max_batch = self.max_batch.load(Relaxed);
-        let rows = self.lease(queue, ReceiveRequest { max: request.max.min(max_batch), ..request });
+        let request = ReceiveRequest { max: request.max.min(max_batch), ..request };
+        let rows = self.lease(queue, request, is_ordered);
         let rows = rows.await.inspect_err(|_| self.max_batch.store(1, Relaxed))?;
         self.max_batch.store(MAX_BATCH.min(max_batch * 2), Relaxed);
 
@@ -133,7 +180,15 @@ impl RowReader {
         Ok(received)
     }
 
-    async fn lease(&self, queue: &Queue, request: ReceiveRequest) -> Result<Vec<Row>, CallError> {
+    async fn lease(
+        &self,
+        queue: &Queue,
+        request: ReceiveRequest,
+        is_ordered: bool,
+    ) -> Result<Vec<Row>, CallError> {
+        static ANY_DUE: LazyLock<String> = LazyLock::new(|| lease_sql(include_str!("sql/due.sql")));
+        static HEADS: LazyLock<String> = LazyLock::new(|| lease_sql(include_str!("sql/heads.sql")));
+
         let max = i64::try_from(request.max).unwrap_or_default();
         let seconds = request.lease.as_secs_f64();
         let started = Instant::now();
@@ -144,18 +199,15 @@ impl RowReader {
             (&is_full_search as _, Type::BOOL),
         ];
 
-        if let Some(index) = &self.key_index
-            && !index.is_usable(queue).await?
-        {
+        if is_ordered && !self.key_index.is_usable(queue).await? {
             let rows = Box::pin(lease_without_index(queue, &parameters)).await;
             if started.elapsed() > SLOW_RECEIVE {
                 *self.last_slow_receive.lock() = Some(Instant::now());
             }
             return rows;
         }
-        let rows = queue
-            .query_prepared(&self.lease_statement, &parameters, queue.timeouts.poll_margin)
-            .await;
+        let statement = if is_ordered { &HEADS } else { &ANY_DUE };
+        let rows = queue.query_prepared(statement, &parameters, queue.timeouts.poll_margin).await;
         if is_full_search {
             *self.next_full_search.lock() =
                 Instant::now() + started.elapsed() * FULL_SEARCH_PAUSE_FACTOR;
@@ -169,7 +221,7 @@ impl RowReader {
         if !is_slow {
             return None;
         }
-        let cause = self.key_index.as_ref()?.problem()?;
+        let cause = self.key_index.problem()?;
         Some(format!("the ordered queue is slow, because {cause}"))
     }
 

@@ -3,8 +3,6 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, SystemTime};
 
 use pumphouse_broker_common::{ErrorKind, extend_by_release};
@@ -32,9 +30,9 @@ const MAX_PAUSE: Duration = Duration::from_millis(250);
 /// The order in which a source delivers messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
-    /// Like `Unordered`, but the source warns once if a message has an ordering key. It is used if
-    /// the configuration doesn't set `ordered`.
-    UnorderedWithWarning,
+    /// Like `ByKey`, but the source uses the cheaper statement of `Unordered`, and needs no index,
+    /// until a message has an ordering key. This is the default.
+    ByKeyOnceSeen,
     /// A deferred message doesn't hold back any other.
     Unordered,
     /// Messages with the same ordering key are delivered one at a time, in order.
@@ -42,7 +40,7 @@ pub enum Order {
 }
 
 impl Order {
-    pub(crate) fn capabilities(self) -> Capabilities {
+    pub(crate) const fn capabilities(self) -> Capabilities {
         Capabilities {
             system: SYSTEM,
             receive_batch: MAX_BATCH,
@@ -55,7 +53,7 @@ impl Order {
             // The count rises even if the server's response never reaches the host.
             counter: Counter::Approximate,
             count_advances: true,
-            ordering: if self == Self::ByKey { Ordering::Key } else { Ordering::None },
+            ordering: if matches!(self, Self::Unordered) { Ordering::None } else { Ordering::Key },
             batch_may_share_key: false,
         }
     }
@@ -71,29 +69,18 @@ struct State {
 
 pub(crate) struct PgmqSource {
     queue: Queue,
-    order: Order,
-    capabilities: Capabilities,
     rows: RowReader,
     clock: Arc<dyn Clock>,
     state: watch::Sender<State>,
-    warned_about_keys: AtomicBool,
 }
 
 impl PgmqSource {
-    pub(crate) fn new(queue: Queue, order: Order, clock: Arc<dyn Clock>) -> Self {
-        Self {
-            queue,
-            order,
-            capabilities: order.capabilities(),
-            rows: RowReader::new(order == Order::ByKey),
-            clock,
-            state: watch::Sender::default(),
-            warned_about_keys: AtomicBool::new(false),
-        }
+    pub(crate) fn new(queue: Queue, rows: RowReader, clock: Arc<dyn Clock>) -> Self {
+        Self { queue, rows, clock, state: watch::Sender::default() }
     }
 
     async fn long_poll(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, CallError> {
-        let deadline = Instant::now() + request.wait.min(self.capabilities.max_wait);
+        let deadline = Instant::now() + request.wait.min(self.capabilities().max_wait);
         let mut changes = self.state.subscribe();
         let mut pause = MIN_PAUSE;
 
@@ -125,20 +112,11 @@ impl PgmqSource {
         // never relies on a lease that has ended at the server.
         let lease = Lease::from(self.clock.mono(), request.lease);
         let rows = self.rows.receive(&self.queue, request).await?;
-        rows.into_iter().map(|(row, content)| self.to_delivery(&row, content, lease)).collect()
+        rows.into_iter().map(|(row, content)| Self::to_delivery(&row, content, lease)).collect()
     }
 
-    fn to_delivery(
-        &self,
-        row: &Row,
-        content: Content,
-        lease: Lease,
-    ) -> Result<Delivery, CallError> {
+    fn to_delivery(row: &Row, content: Content, lease: Lease) -> Result<Delivery, CallError> {
         let (message, undecodable) = content;
-        if message.ordering_key.is_some() {
-            self.warn_about_keys();
-        }
-
         let (id, deliveries): (String, i32) = (column(row, "id")?, column(row, "read_ct")?);
         let published_at = to_timestamp(column(row, "enqueued_at")?);
         Ok(Delivery {
@@ -152,16 +130,6 @@ impl PgmqSource {
             lambda_metadata: None,
             lease,
         })
-    }
-
-    fn warn_about_keys(&self) {
-        if self.order == Order::UnorderedWithWarning && !self.warned_about_keys.swap(true, Relaxed)
-        {
-            tracing::warn!(
-                queue = self.queue.name,
-                "messages have ordering keys, but aren't kept in order; set `source.pgmq.ordered`"
-            );
-        }
     }
 
     /// Runs `remove.sql`, `release.sql` or `valid.sql`. Returns the receipts of the affected rows.
@@ -188,7 +156,7 @@ impl PgmqSource {
         let rows = self.queue.query_prepared(sql, &parameters, self.queue.timeouts.settle).await?;
 
         // Wake the waiting receives, because the next message of a key may be available now.
-        if self.order == Order::ByKey {
+        if self.rows.is_ordered() {
             self.state.send_modify(|_| {});
         }
         rows.iter().map(|row| column::<String>(row, "receipt").map(Receipt::from)).collect()
@@ -197,7 +165,11 @@ impl PgmqSource {
 
 impl Source for PgmqSource {
     fn capabilities(&self) -> &Capabilities {
-        &self.capabilities
+        if self.rows.is_ordered() {
+            &const { Order::ByKey.capabilities() }
+        } else {
+            &const { Order::Unordered.capabilities() }
+        }
     }
 
     fn receive(

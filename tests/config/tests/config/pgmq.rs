@@ -37,10 +37,11 @@ fn the_url_is_required_and_secret() {
 }
 
 #[test]
-fn s_1_order_by_key_must_be_chosen() {
+fn s_1_order_by_key_is_the_default() {
     let text = SECTION.to_owned() + &subscription("ordering = 'key'\nsource.pgmq.queue = 'orders'");
-    assert!(parse_invalid(&text).to_string().contains("set `source.pgmq.ordered = true`"));
-    parse_valid(&(text + "source.pgmq.ordered = true\n"));
+    parse_valid(&text);
+    let report = parse_invalid(&(text + "source.pgmq.ordered = false\n"));
+    assert!(report.to_string().contains("remove `source.pgmq.ordered = false`"));
 }
 
 #[test]

@@ -17,7 +17,7 @@ use crate::common::{
 pumphouse_e2e::tests! {
     the_example_works,
     the_status_explains_a_wrong_password_until_it_is_replaced,
-    the_host_warns_once_about_keys_unless_the_order_is_chosen,
+    s_6_keys_keep_their_order_by_default,
     the_host_warns_about_dead_letters_that_it_may_not_read,
 }
 
@@ -132,17 +132,16 @@ fn the_status_explains_a_wrong_password_until_it_is_replaced() {
     assert!(!host.log.text().contains("hunter2"));
 }
 
-fn the_host_warns_once_about_keys_unless_the_order_is_chosen() {
+fn s_6_keys_keep_their_order_by_default() {
     let broker = Pgmq::new();
     let subscription = "[subscriptions.moved]\nhandler = 'acme/work'\nsource.pgmq.queue = 'moved'";
     let env = TestEnv::new(&(broker.config("10s", "") + subscription));
     let host = env.start();
 
-    broker.assert_receiving(&host);
-    host.wait_until_done(TIMEOUT, &["a", "b"].map(|key| broker.insert("moved", key, &done())));
-    let mut lines = host.log.lines();
-    lines.retain(|line| line.text.contains("messages have ordering keys"));
-    assert_eq!(Vec::from_iter(lines.iter().map(|line| line.field("queue"))), ["moved"]);
+    broker.insert("moved", "a", &json!({ "do": "trap" }));
+    broker.insert("moved", "a", &done());
+    host.wait_until_done(TIMEOUT, &[broker.insert("moved", "b", &done())]);
+    assert_eq!(broker.select("SELECT read_ct::text FROM pgmq.q_moved WHERE msg_id = 2"), "0");
 }
 
 fn the_host_warns_about_dead_letters_that_it_may_not_read() {

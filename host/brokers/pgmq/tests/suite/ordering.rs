@@ -3,12 +3,13 @@
 
 use std::time::Duration;
 
-use pumphouse_broker_common::Provision;
+use pumphouse_broker_common::{Connection, Provision, Settings, SourceConfig};
+use pumphouse_contract::Count;
 use pumphouse_pgmq::Order;
 use pumphouse_test_brokers::Postgres;
-use pumphouse_test_support::{ack, eventually_some, keyed, outgoing, release};
+use pumphouse_test_support::{ack, body, count, eventually_some, keyed, outgoing, release};
 
-use crate::common::{Fixture, HOUR, QUEUE, bodies, connect, receive};
+use crate::common::{Fixture, HOUR, QUEUE, bodies, connect, endpoint, receive};
 use crate::provisioning::new_role;
 
 async fn with_and_without_index() -> [Fixture; 2] {
@@ -23,6 +24,47 @@ async fn s_6_messages_without_a_key_do_not_wait_for_each_other() {
         }
         assert_eq!(bodies(&fixture.receive().await), ["1", "3", "4"]);
     }
+}
+
+#[tokio::test]
+async fn s_6_by_default_the_first_key_starts_the_order_and_creates_the_index() {
+    let fixture = Fixture::new(Order::ByKeyOnceSeen).await;
+    let has_index =
+        async || fixture.select("to_regclass('pgmq.pumphouse_orders') IS NOT NULL").await;
+    fixture.sink.publish(outgoing("0")).await.unwrap();
+    fixture.receive_one().await;
+    assert_eq!(has_index().await, "false");
+
+    for message in [keyed("1", "a"), keyed("2", "a"), outgoing("3")] {
+        fixture.sink.publish(message).await.unwrap();
+    }
+    let received = fixture.receive().await;
+    assert_eq!(bodies(&received), ["1", "3"]);
+    assert_eq!(has_index().await, "true");
+
+    // This host hasn't seen a key yet.
+    let other_host = Fixture::at(&fixture.url, Order::ByKeyOnceSeen).await;
+    assert!(other_host.receive().await.is_empty());
+    ack(&*fixture.source, &received[0]).await;
+    let second = other_host.receive_one().await;
+    assert_eq!((body(&second), count(&second)), ("2", Count(0)));
+}
+
+#[tokio::test]
+async fn by_default_only_a_queue_with_keys_is_asked_for_the_index() {
+    let fixture = Fixture::without_index().await;
+    let pgmq = connect(&fixture.url);
+    let queue = endpoint(QUEUE, Settings::new(Order::ByKeyOnceSeen));
+    let config = SourceConfig::new(queue, *fixture.source.capabilities());
+    let opened = pgmq.open_source(&config).await.unwrap();
+    assert_eq!(opened.info.warnings, []);
+
+    for body in ["1", "2"] {
+        fixture.sink.publish(keyed(body, "a")).await.unwrap();
+    }
+    assert_eq!(bodies(&receive(&*opened.source).await), ["1"]);
+    let warnings = pgmq.validate_source(&config).await.unwrap().warnings;
+    assert!(warnings[0].to_string().contains("CREATE INDEX CONCURRENTLY"), "{warnings:?}");
 }
 
 #[tokio::test]
