@@ -18,7 +18,7 @@ use pumphouse_reader::{Code, Parser, Problem, Report, Secret, Setting, Table};
 use crate::client::Client;
 use crate::connection::Rabbitmq;
 use crate::rules;
-use crate::settings::{ClientSettings, Kind, Native, Route, SinkSpec, SourceSpec};
+use crate::settings::{ClientSettings, Kind, NO_LIMIT, Native, Route, SinkSpec, SourceSpec};
 use crate::source::capabilities;
 
 const MAX_NAME_BYTES: usize = 255;
@@ -101,7 +101,7 @@ impl Broker for RabbitmqBroker {
 
         let route = |routing_key| Route { exchange: exchange.clone(), routing_key };
         let bindings = routing_keys.into_iter().map(route).collect();
-        let spec = SourceSpec { queue: queue?, kind, bindings, republish, ..SourceSpec::default() };
+        let spec = SourceSpec { kind, bindings, republish, ..SourceSpec::new(queue?, connection) };
         // A quorum queue that the host creates moves rejected and expired messages to the queue
         // `NAME.dropped`. Report that queue in `failed_messages` even without
         // `provision = "create"`, because an earlier start of the host may have created it.
@@ -140,7 +140,7 @@ impl Broker for RabbitmqBroker {
 
     /// Reads a subscription's table `native`, which describes the queue's own delivery limit.
     fn read_native(&self, table: &Table<'_>, source: Option<&mut SourceConfig>) {
-        let limit = table.optional("delivery_limit", integer(0..=MAX_LIMIT));
+        let limit = table.optional("delivery_limit", integer(NO_LIMIT..=MAX_LIMIT));
         let dead_letter = table.table("dead_letter").optional("queue", name("queue name"));
         let (Some(source), Some(limit)) = (source, limit) else { return };
         let Some(spec) = source.endpoint.settings.get::<SourceSpec>() else { return };
@@ -150,12 +150,18 @@ impl Broker for RabbitmqBroker {
             table.table_error(Problem::new(Code::Unsupported, message));
         }
 
+        if limit == NO_LIMIT && dead_letter.is_some() {
+            let message = "a queue without a delivery limit moves nothing; remove `dead_letter`";
+            table.error("delivery_limit", Problem::wrong_value(message));
+        }
+
         let connection = &source.endpoint.connection;
         let sink = dead_letter.clone().map(|queue| Box::new(to_sink(connection, queue, None)));
         let native = Some(Native { limit, dead_letter });
         source.endpoint.settings = Settings::new(SourceSpec { native, ..spec.clone() });
         // RabbitMQ's limit counts only redeliveries, but `NativePolicy` counts all deliveries.
-        source.native = Some(NativePolicy { limit: limit as u32 + 1, dead_letter: sink });
+        let deliveries = u32::try_from(limit).ok().map(|limit| limit + 1);
+        source.native = deliveries.map(|limit| NativePolicy { limit, dead_letter: sink });
     }
 
     fn review(&self, subscriptions: &mut [SubscriptionView<'_>], report: &Report<'_>) {
@@ -217,7 +223,7 @@ fn to_source(connection: &Arc<ConnectionConfig>, spec: SourceSpec) -> SourceConf
 }
 
 fn to_sink(connection: &Arc<ConnectionConfig>, queue: String, route: Option<Route>) -> SinkConfig {
-    let reader = SourceSpec { queue: queue.clone(), ..SourceSpec::default() };
+    let reader = SourceSpec::new(queue.clone(), connection);
     let spec = SinkSpec::Queue {
         name: queue,
         route,

@@ -120,6 +120,7 @@ impl Rabbitmq {
 
     async fn check_dead_letters(&self, queue: &Queue, reader: &SourceSpec) -> Vec<Warning> {
         let mut warnings = inspect::any_queue(&self.client, &reader.queue, queue, true);
+        warnings.extend(inspect::find_moved_dead_letters(&self.client, reader, queue).await);
         let problem = match limit::check_queue(queue, reader) {
             Ok(()) => self.find_denial(queue, reader).await,
             Err(problem) => Some(problem.to_string()),

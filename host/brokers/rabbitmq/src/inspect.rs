@@ -119,14 +119,9 @@ pub(crate) fn any_queue(
     }
 
     let mut warnings = Vec::from_iter(texts.into_iter().map(|text| setting(name, text)));
-    if client.settings.management_port.is_none() {
-        let (what, when) = match queue.kind {
-            Kind::Quorum if has_dead_letters => ("delivery limit", "after some scans"),
-            Kind::Quorum => ("delivery limit", "after some retries"),
-            Kind::Classic => ("length limit", "if it is full"),
-        };
+    if client.settings.management_port.is_none() && queue.dead_letter_route.is_none() {
         warnings.push(Warning::Unverified(format!(
-            "RabbitMQ's {what} is unverified for queue {name}, so a policy may drop messages {when}, or let them expire; set `management_port` in `[rabbitmq]`"
+            "queue {name}: a policy may let messages expire, or drop them if the queue is full; set `management_port` in `[rabbitmq]`"
         )));
     }
     warnings
@@ -196,18 +191,31 @@ async fn find_dead_letters(
         *target == spec.dropped_queue() && spec.has_dead_letter && !spec.uses_dropped_queue;
     let warning = match none_if_missing(management::get_depth(client, target).await) {
         Ok(None) => lost("which does not exist, so they can be lost; create it"),
-        Ok(Some(Some(1..))) if should_be_empty => Some(setting(
-            name,
-            &format!(
-                "messages that expired or exceeded a policy's limit wait in queue {target}; to handle them, add a subscription with that source"
-            ),
-        )),
+        Ok(Some(Some(1..))) if should_be_empty => Some(dropped_messages(name, target)),
         Ok(_) => None,
         Err(Error { text, .. }) => Some(Warning::Unverified(format!(
             "queue {target}: its number of dead letters is unknown ({text}); check that queue's nodes"
         ))),
     };
     (Some(target.clone()), warning)
+}
+
+/// Warns if RabbitMQ has moved dead letters on, to the queue that catches what it would drop.
+pub(crate) async fn find_moved_dead_letters(
+    client: &Client,
+    reader: &SourceSpec,
+    queue: &Queue,
+) -> Option<Warning> {
+    let target = limit::moves_to(queue, reader).filter(|to| *to == reader.dropped_queue())?;
+    let depth = management::get_depth(client, target).await.ok()??;
+    (depth > 0).then(|| dropped_messages(&reader.queue, target))
+}
+
+fn dropped_messages(queue: &str, target: &str) -> Warning {
+    let text = format!(
+        "messages that expired or exceeded a policy's limit wait in queue {target}; to handle them, add a subscription with that source"
+    );
+    setting(queue, &text)
 }
 
 async fn check_loop(client: &Client, name: &str, route: &Route) -> Option<Warning> {

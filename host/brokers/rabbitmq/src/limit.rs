@@ -160,17 +160,20 @@ pub(crate) fn check_queue(queue: &Queue, spec: &SourceSpec) -> Result<(), TextEr
 
     let limit = Limit::of(queue, spec);
     let is_stated = stated_limit(queue, spec).is_some();
-    if spec.native.is_some() && !is_stated && !matches!(limit, Limit::Moves(_)) {
+    let has_native_limit = spec.native.as_ref().is_some_and(|it| it.limit != NO_LIMIT);
+    if has_native_limit && !is_stated && !matches!(limit, Limit::Moves(_)) {
         return Err(text_error!(
             "`native` is set, but the queue shows no limit that moves messages to `native.dead_letter.queue`; set that key, and set `management_port` if a policy has the limit"
         ));
     }
 
-    // Refuse a queue if a policy that we can't see may drop its messages. Make an exception for
-    // `x-delivery-limit = -1`, although a policy could limit such a queue too. The host creates its
-    // dead-letter queues with that argument, and a subscription must be able to read them.
-    if may_hide_limit(queue, spec) && !is_stated && queue.delivery_limit != Some(NO_LIMIT) {
+    // Refuse a queue if a policy that we can't see may drop its messages. `x-delivery-limit = -1`
+    // doesn't prevent that, because the lower limit applies.
+    if may_hide_limit(queue, spec) && !is_stated {
         let advice = match queue.dead_letter_route {
+            _ if spec.purpose == Purpose::DeadLetters => {
+                "use a queue that the host creates, which has a dead-letter exchange"
+            }
             Some(_) => "name the queue behind its dead-letter exchange in `native`",
             None => {
                 "state its limit as `native.delivery_limit` (`rabbitmqctl list_queues name arguments effective_policy_definition` shows it; the default is 20)"

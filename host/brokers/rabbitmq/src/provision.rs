@@ -23,7 +23,8 @@ pub(crate) async fn source(
     if let (Some(Native { dead_letter: Some(to), .. }), Provision::Create) =
         (&spec.native, provision)
     {
-        ensure_queue(client, to, &NewQueue::Unlimited, provision).await?;
+        let reader = SourceSpec { queue: to.clone(), ..SourceSpec::default() };
+        ensure_queue(client, to, &reader.new_queue(), provision).await?;
     }
     let queue = ensure_queue(client, name, &spec.new_queue(), provision).await?;
     if let Some(Err(problem)) = queue.as_ref().map(|queue| limit::check_queue(queue, spec)) {
@@ -121,9 +122,10 @@ async fn sink_queue(
     spec: &SinkSpec,
     provision: Provision,
 ) -> Result<Option<Queue>, ProvisionError> {
-    let SinkSpec::Queue { name, route, as_source, .. } = spec else { return Ok(None) };
-    let new_queue = as_source.get().unwrap_or(&NewQueue::Unlimited);
-    let Some(queue) = ensure_queue(client, name, new_queue, provision).await? else {
+    let SinkSpec::Queue { name, route, reader, as_source } = spec else { return Ok(None) };
+    let to_be_read = as_source.get().cloned().or_else(|| Some(reader.as_ref()?.new_queue()));
+    let new_queue = to_be_read.unwrap_or(NewQueue::Unlimited);
+    let Some(queue) = ensure_queue(client, name, &new_queue, provision).await? else {
         return Err(ProvisionError::missing("queue", name));
     };
     if let Some(route) = route {

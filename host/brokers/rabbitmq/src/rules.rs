@@ -4,14 +4,14 @@
 //! Some rules concern `NAME.dropped`. If the host creates a quorum queue `NAME`, it creates that
 //! queue too, to catch the messages that RabbitMQ would otherwise drop.
 
-use pumphouse_broker_common::{ConnectionConfig, Endpoint, Provision, Settings, SubscriptionView};
+use pumphouse_broker_common::{Endpoint, Provision, Settings, SubscriptionView};
 use pumphouse_contract::Rule;
 use pumphouse_reader::{Code, Problem, Report};
 
 use crate::limit::Limit;
 use crate::management::Queue;
 use crate::routing::matches;
-use crate::settings::{ClientSettings, Purpose, SinkSpec, SourceSpec};
+use crate::settings::{Purpose, SinkSpec, SourceSpec};
 
 pub(crate) fn review(subscriptions: &mut [SubscriptionView<'_>], report: &Report<'_>) {
     for subscription in &mut *subscriptions {
@@ -50,14 +50,7 @@ fn review_one(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
     let has_dead_letter = subscription.sinks.iter().any(|(key, _)| *key == "dead_letter");
     let is_dropped = |to| subscription.source.failed_messages.iter().any(|it| is_same(it, to));
     let uses_dropped_queue = destinations(subscription).any(|(_, to)| is_dropped(to));
-    let has_hidden_policy = !reads_policies(&subscription.source.endpoint.connection);
-    let spec = SourceSpec {
-        purpose,
-        has_dead_letter,
-        has_hidden_policy,
-        uses_dropped_queue,
-        ..spec.clone()
-    };
+    let spec = SourceSpec { purpose, has_dead_letter, uses_dropped_queue, ..spec.clone() };
 
     check_limit(subscription, &spec, report);
     check_loops(subscription, &spec, report);
@@ -87,10 +80,6 @@ fn check_limit(subscription: &SubscriptionView<'_>, spec: &SourceSpec, report: &
         );
         report.warn(key, Problem::new(Code::Rule(Rule::F2), message));
     }
-}
-
-fn reads_policies(connection: &ConnectionConfig) -> bool {
-    connection.settings::<ClientSettings>().is_ok_and(|it| it.management_port.is_some())
 }
 
 /// Reports a destination whose exchange and routing key lead back to the subscription's source. The

@@ -51,8 +51,7 @@ pub(crate) struct SourceSpec {
     /// Whether the subscription has a `dead_letter`. If it has none, RabbitMQ passes rejected
     /// messages to the queue's dead-letter exchange, if there is one.
     pub(crate) has_dead_letter: bool,
-    /// Whether a subscription reads the queue without `management_port`, so that the host can't see
-    /// the queue's policy.
+    /// Whether `management_port` isn't set, so that the host can't see the queue's policy.
     pub(crate) has_hidden_policy: bool,
     /// Whether the subscription names the queue from `dropped_queue` as a destination for its
     /// failed messages.
@@ -62,6 +61,11 @@ pub(crate) struct SourceSpec {
 }
 
 impl SourceSpec {
+    pub(crate) fn new(queue: String, connection: &ConnectionConfig) -> Self {
+        let port = connection.settings::<ClientSettings>().ok().and_then(|it| it.management_port);
+        Self { queue, has_hidden_policy: port.is_none(), ..Self::default() }
+    }
+
     pub(crate) fn new_queue(&self) -> NewQueue {
         match (self.kind, &self.native) {
             (Kind::Classic, _) => NewQueue::Classic,
@@ -69,7 +73,6 @@ impl SourceSpec {
                 let to = dead_letter.clone().unwrap_or_else(|| self.dropped_queue());
                 NewQueue::DeadLettering { limit: *limit, to }
             }
-            (Kind::Quorum, _) if self.purpose == Purpose::DeadLetters => NewQueue::Unlimited,
             // The queue has no limit now, but a policy can set one at any time. The dead-letter
             // exchange then keeps the messages that exceed that limit.
             (Kind::Quorum, _) => {

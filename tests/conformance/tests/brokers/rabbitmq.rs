@@ -75,8 +75,10 @@ impl Rabbitmq {
         let options = self.options.lock().get(queue).copied().unwrap_or_default();
         let kind = if self.is_classic { "classic" } else { "quorum" };
         let republish = self.is_classic && !options.without_counter;
+        let is_unlimited = !self.is_classic && options.native.is_none();
+        let limit = if is_unlimited { "\nnative.delivery_limit = -1" } else { "" };
         format!(
-            "source.rabbitmq = {{ queue = '{queue}', kind = '{kind}', republish = {republish} }}"
+            "source.rabbitmq = {{ queue = '{queue}', kind = '{kind}', republish = {republish} }}{limit}"
         )
     }
 
@@ -156,8 +158,13 @@ impl Backend for Rabbitmq {
     async fn create_queue(&self, queue: &str) -> Result<()> {
         let arguments = if self.is_classic {
             json!({ "x-queue-type": "classic" })
-        } else {
+        } else if self.options.lock().contains_key(queue) {
             json!({ "x-delivery-limit": -1 })
+        } else {
+            // The host can't see policies here, so it reads dead letters only from a queue that
+            // has a dead-letter exchange.
+            let dropped = format!("{queue}.dropped");
+            json!({ "x-delivery-limit": -1, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": dropped })
         };
         Ok(self.server.create_queue(queue, &arguments).await?)
     }

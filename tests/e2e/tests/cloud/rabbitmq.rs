@@ -19,7 +19,7 @@ pumphouse_e2e::tests! {
     c_17_a_message_that_kills_its_host_drops_no_neighbours,
     a_default_queue_gets_a_dead_letter_in_time_or_is_refused,
     c_12_without_a_destination_the_dead_letter_exchange_gets_the_message,
-    the_status_and_a_scan_say_that_the_limit_is_unverified,
+    the_status_and_a_scan_say_that_policies_are_unverified,
     the_example_works,
 }
 
@@ -197,15 +197,19 @@ fn c_12_without_a_destination_the_dead_letter_exchange_gets_the_message() {
     assert!(rehearsal.contains("0 messages wait; 1 consumer is connected"), "{rehearsal}");
 }
 
-fn the_status_and_a_scan_say_that_the_limit_is_unverified() {
-    const WARNING: &str = "warning: quorum: RabbitMQ's delivery limit is unverified";
+fn the_status_and_a_scan_say_that_policies_are_unverified() {
     let rabbitmq = Rabbitmq::new();
+    let dead = format!("{}-dead", rabbitmq.queue("quorum"));
+    block_on(SERVER.create_queue(&dead, &json!({ "x-queue-type": "classic" }))).unwrap();
+    let warning = format!("warning: quorum: queue {dead}: a policy may let messages expire");
     let env = new_env("", &rabbitmq.quorum_config(""));
-    let _host = env.start();
+    let host = env.start();
 
-    let (status, scan) = (env.command("status", &[]), env.dead_letters(&["--scan"]));
-    assert!(status.stdout.contains(WARNING), "{status:?}");
-    assert!(scan.stderr.starts_with(WARNING), "{scan:?}");
+    host.wait_until(TIMEOUT, "the warning", || {
+        env.command("status", &[]).stdout.contains(&warning)
+    });
+    let scan = env.dead_letters(&["--scan"]);
+    assert!(scan.stderr.starts_with(&warning), "{scan:?}");
 }
 
 fn the_example_works() {

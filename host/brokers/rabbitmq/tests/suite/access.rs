@@ -84,6 +84,8 @@ async fn permissions_that_only_an_incident_needs_are_checked_at_the_start() {
     permit(&server, &user, [".*", "", ".*"]).await;
     assert_says(&host.source_warnings().await, "write access to exchange");
     assert_says(&poll(&*host.source().await, 1).await.unwrap_err(), "connecting to republish");
+    permit(&server, &user, [".*", ".*", ".*"]).await;
+    host.dead_letter_sink().await.unwrap();
     permit(&server, &user, [".*", ".*", ""]).await;
     assert_says(&host.dead_letter_warnings().await, "read access to queue");
 }

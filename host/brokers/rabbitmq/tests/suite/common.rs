@@ -47,7 +47,7 @@ pub(crate) struct Setup {
     pub(crate) keys: String,
     /// The value for `native.delivery_limit`, by which an operator tells the host the queue's
     /// limit. Ignored if `keys` sets anything in `native`.
-    pub(crate) stated_limit: Option<u64>,
+    pub(crate) stated_limit: Option<i64>,
     pub(crate) has_dead_letter: bool,
     /// Where the handler may publish.
     pub(crate) events: &'static str,
@@ -76,7 +76,7 @@ impl Setup {
     pub(crate) async fn existing(server: &RabbitMq, arguments: Value, keys: &str) -> Self {
         let drops =
             arguments["x-queue-type"] != "classic" && arguments["x-dead-letter-exchange"].is_null();
-        let limit = arguments.get("x-delivery-limit").map_or(Some(20), Value::as_u64);
+        let limit = arguments.get("x-delivery-limit").map_or(Some(20), Value::as_i64);
         let stated_limit = if drops { limit } else { None };
         let setup = Self { stated_limit, ..Self::new(server, keys) };
         server.create_queue(&setup.queue, &arguments).await.unwrap();

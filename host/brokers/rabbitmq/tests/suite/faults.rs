@@ -107,7 +107,8 @@ async fn a_deleted_queue_is_reported_and_used_again_when_it_is_back() {
     assert!(matches!(poll(&*source, 1).await, Err(ReceiveError::Missing(..))));
     assert_says(&sink.publish(outgoing("b")).await.unwrap_err(), "does not exist");
 
-    server.create_queue(&setup.queue, &json!({ "x-delivery-limit": -1 })).await.unwrap();
+    // Another host creates the queue again.
+    setup.connect().await.source().await;
     sink.publish(outgoing("c")).await.unwrap();
     assert_eq!(body(&next(&*source).await), "c");
 }

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use pumphouse_contract::Count;
-use pumphouse_test_support::{count, release, within_a_minute};
+use pumphouse_test_support::{count, outgoing, release, within_a_minute};
 use serde_json::json;
 
 use crate::common::{CLASSIC, Setup, assert_says, next, poll, server, wait_for_depth};
@@ -17,6 +17,8 @@ async fn a_subscription_that_would_run_into_the_limit_is_refused() {
     let server = server().await;
     let default = Setup::with_default_limit(&server, "").await;
     let unstated = Setup { stated_limit: None, ..default.clone() };
+    let unlimited = Setup::existing(&server, json!({ "x-delivery-limit": -1 }), "").await;
+    let unlimited = Setup { stated_limit: None, ..unlimited };
     let higher = Setup::existing(&server, json!({ "x-delivery-limit": 50 }), "").await;
     let exchange =
         Setup::existing(&server, json!({ "x-dead-letter-exchange": "amq.fanout" }), "").await;
@@ -33,6 +35,8 @@ async fn a_subscription_that_would_run_into_the_limit_is_refused() {
         (&default, "max_deliveries = 17", None),
         (&default, "native.delivery_limit = 6\nmax_deliveries = 4", Some("at most 3")),
         (&unstated, "max_deliveries = 3", Some("or state its limit as `native.delivery_limit`")),
+        (&unlimited, "", Some("or state its limit as `native.delivery_limit`")),
+        (&unlimited, "native.delivery_limit = -1", None),
         (&higher, "native.delivery_limit = 99\nmax_deliveries = 48", Some("at most 47")),
         (&default, &format!("{native}\nmax_deliveries = 30"), Some("`native` is set, but")),
         (&higher, "max_deliveries = 48", Some("at most 47")),
@@ -105,14 +109,36 @@ async fn a_queue_that_gets_a_limit_later_is_refused_then() {
 }
 
 #[tokio::test]
-async fn dead_letters_are_not_read_from_a_limited_queue() {
+async fn dead_letters_are_not_read_if_a_limit_could_drop_them() {
+    let server = server().await;
+    let moving = json!({ "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "moved" });
+    for (arguments, refusal) in [
+        (moving, "RabbitMQ removes it after 21"),
+        (json!({ "x-delivery-limit": -1 }), "the host can't see it; set `management_port`"),
+    ] {
+        let setup = Setup::new(&server, "");
+        server.create_queue(&format!("{}-dead", setup.queue), &arguments).await.unwrap();
+        let host = setup.connect().await;
+        assert_says(&host.dead_letter_reader().await.err().unwrap(), refusal);
+        assert_says(&host.dead_letter_warnings().await, refusal);
+    }
+}
+
+#[tokio::test]
+async fn a_created_queue_for_dead_letters_keeps_what_a_hidden_policy_drops() {
     let server = server().await;
     let setup = Setup::new(&server, "");
-    server.create_queue(&format!("{}-dead", setup.queue), &json!({})).await.unwrap();
-    let error = setup.connect().await.dead_letter_reader().await.err().unwrap();
-    assert_says(&error, "RabbitMQ removes it after 21");
+    let dead = format!("{}-dead", setup.queue);
+    server.set_policy(&dead, &json!({ "delivery-limit": 1 })).await.unwrap();
     let host = setup.connect().await;
-    assert_says(&host.dead_letter_warnings().await, "removes it after 21");
+    host.dead_letter_sink().await.unwrap().publish(outgoing("a")).await.unwrap();
+
+    let reader = host.dead_letter_reader().await.unwrap().source;
+    for _ in 0..2 {
+        release(&*reader, &next(&*reader).await, Duration::ZERO).await;
+    }
+    wait_for_depth(&server, &format!("{dead}.dropped"), 1).await;
+    assert_says(&host.dead_letter_warnings().await, &format!("wait in queue {dead}.dropped"));
 }
 
 /// A message can return more often than `max_deliveries` allows: if the host can't publish its dead

@@ -76,7 +76,7 @@ async fn a_created_queue_keeps_and_reports_what_an_unseen_policy_drops() {
     assert_eq!(opened.info.native_queue.unwrap().name, dropped);
     assert_eq!(opened.info.routes_rejections_to.unwrap(), format!("the queue {dropped}"));
     for warnings in [host.source_warnings().await, host.dead_letter_warnings().await] {
-        assert_says(&warnings, "[Unverified(\"RabbitMQ's delivery limit is unverified");
+        assert_eq!(warnings, "[]");
     }
     let source = opened.source;
     host.send(&["a"]).await;
@@ -87,7 +87,8 @@ async fn a_created_queue_keeps_and_reports_what_an_unseen_policy_drops() {
     assert_says(&host.source_warnings().await, &format!("wait in queue {dropped}"));
 
     // The warning ends once a subscription has emptied that queue.
-    let reader = Setup { queue: dropped, ..setup }.connect().await.source().await;
+    let reader = Setup { queue: dropped, stated_limit: Some(-1), ..setup };
+    let reader = reader.connect().await.source().await;
     let delivery = next(&*reader).await;
     assert_eq!(body(&delivery), "a");
     ack(&*reader, &delivery).await;
