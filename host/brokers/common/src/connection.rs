@@ -10,7 +10,7 @@ use pumphouse_contract::Clock;
 use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::ports::{BoxFuture, Queues, Sink, Source};
 
-use crate::{ConnectionConfig, Endpoint, ProvisionError, SourceConfig};
+use crate::{Bookmark, ConnectionConfig, Endpoint, ProvisionError, SourceConfig};
 
 /// The parts of the host that `Broker::connect` may need.
 #[derive(Clone)]
@@ -37,6 +37,19 @@ pub trait Connection: Send + Sync {
         &'a self,
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>>;
+
+    /// Like [`open_source`](Self::open_source), and what a host calls. A broker whose groups can
+    /// start after the existing messages must implement it.
+    ///
+    /// # Errors
+    /// The same as [`open_source`](Self::open_source).
+    fn open_source_at<'a>(
+        &'a self,
+        source: &'a SourceConfig,
+        _bookmark: &'a dyn Bookmark,
+    ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
+        self.open_source(source)
+    }
 
     /// Creates or checks a destination as its `provision` says, and opens it. Also opens a source's
     /// `publisher`.

@@ -77,6 +77,7 @@
 
 pub mod attributes;
 pub mod batch;
+mod bookmark;
 mod broker;
 mod config;
 mod connection;
@@ -95,6 +96,7 @@ use std::time::Duration;
 use pumphouse_contract::Receipt;
 use pumphouse_contract::ports::{Action, SettleError, Settlement, Source};
 
+pub use bookmark::{Bookmark, MemoryBookmark};
 pub use broker::{Broker, Brokers, SubscriptionView};
 pub use config::{
     BrokerInfo, ConnectionConfig, EMBEDDED, Endpoint, NativeKeys, NativePolicy, Resource, Section,

@@ -249,7 +249,7 @@ impl Findings {
     fn check_cluster(&mut self, config: &Config) {
         let effect = "it refuses commits with many unfinished records";
         self.warn_below(config, "offset.metadata.max.bytes", MAX_LENGTH as u64, effect);
-        let effect = "records run again or are skipped if all hosts stop for that long";
+        let effect = "records run again if all hosts stop for that long";
         self.warn_below(config, "offsets.retention.minutes", MIN_RETENTION_MINUTES, effect);
     }
 }

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    Connection, Endpoint, OpenError, OpenSource, Position, Provision, ProvisionError, SinkInfo,
-    SourceConfig, SourceInfo,
+    Bookmark, Connection, Endpoint, MemoryBookmark, OpenError, OpenSource, Position, Provision,
+    ProvisionError, SinkInfo, SourceConfig, SourceInfo,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink};
 
 use crate::client::Client;
 use crate::dead_letters::DeadLetterReader;
-use crate::provision;
-use crate::settings::{Role, SourceSpec, TopicSpec};
+use crate::settings::{Role, SourceSpec, Start, TopicSpec};
 use crate::sink::TopicSink;
 use crate::source::{GroupSource, Memberships};
+use crate::{provision, start};
 
 pub(crate) struct Kafka {
     pub(crate) client: Arc<Client>,
@@ -42,13 +42,25 @@ impl Connection for Kafka {
         &'a self,
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
+        Box::pin(async { self.open_source_at(source, &MemoryBookmark::default()).await })
+    }
+
+    fn open_source_at<'a>(
+        &'a self,
+        source: &'a SourceConfig,
+        bookmark: &'a dyn Bookmark,
+    ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
         Box::pin(async {
             // Create the source before the slow checks. During a reload, it takes over the old
             // source's membership in the group, which would end when the old source closes.
-            let spec = source_spec(source)?.clone();
-            let opened = GroupSource::new(self.client.clone(), spec, self.memberships.clone());
+            let spec = source_spec(source)?;
+            let mut opened =
+                GroupSource::new(self.client.clone(), spec.clone(), self.memberships.clone());
 
             let info = self.provision(&source.endpoint).await?;
+            if spec.start == Start::Latest {
+                opened.set_start_offsets(start::find(&self.client, spec, bookmark).await?);
+            }
             Ok(OpenSource { source: Arc::new(opened), info })
         })
     }

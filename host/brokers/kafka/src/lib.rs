@@ -22,7 +22,8 @@
 //!
 //! 1. `broker` reads the configuration, and `connection` opens sources and sinks.
 //! 2. `sink`, `provision` and `checks`, and then `source` and `dead_letters`, do the work.
-//! 3. `wire` converts records, and `client` connects.
+//! 3. `start` finds where a group without commits begins, `wire` converts records, and
+//!    `client` connects.
 //! 4. `metadata` is the format of a commit's text, and `settings` has the plain data.
 
 mod broker;
@@ -35,6 +36,7 @@ mod provision;
 mod settings;
 mod sink;
 mod source;
+mod start;
 mod wire;
 
 // Cargo tells `build.rs` where librdkafka is only if it is a direct dependency.

@@ -44,7 +44,7 @@ pub(crate) struct SourceSpec {
     pub(crate) start: Start,
 }
 
-/// Where a group starts reading if it has no committed offset in its topic.
+/// Where a new group starts reading.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Start {
     Earliest,

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    Connection, Endpoint, OpenError, OpenSource, Position, Provision, ProvisionError, SinkInfo,
-    SourceConfig, SourceInfo, Warning,
+    Bookmark, Connection, Endpoint, MemoryBookmark, OpenError, OpenSource, Position, Provision,
+    ProvisionError, SinkInfo, SourceConfig, SourceInfo, Warning,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink};
 
-use crate::provision::Admin;
+use crate::provision::{Admin, BEFORE_ALL};
 use crate::server::Server;
 use crate::settings::{DEAD_LETTER_GROUP, Stream};
 use crate::sink::StreamSink;
@@ -24,8 +24,14 @@ impl Redis {
         Ok(self.server.admin(endpoint.settings()?))
     }
 
-    fn source(&self, stream: &Stream, provision: Provision) -> Arc<GroupSource> {
-        Arc::new(GroupSource::new(self.server.clone(), stream.clone(), provision))
+    fn source(
+        &self,
+        stream: &Stream,
+        mode: Provision,
+        bookmark: Option<String>,
+    ) -> Arc<GroupSource> {
+        let bookmark = bookmark.unwrap_or_else(|| BEFORE_ALL.to_owned());
+        Arc::new(GroupSource::new(self.server.clone(), stream.clone(), mode, bookmark))
     }
 }
 
@@ -34,10 +40,31 @@ impl Connection for Redis {
         &'a self,
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
+        Box::pin(async { self.open_source_at(source, &MemoryBookmark::default()).await })
+    }
+
+    fn open_source_at<'a>(
+        &'a self,
+        source: &'a SourceConfig,
+        bookmark: &'a dyn Bookmark,
+    ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
         Box::pin(async {
             let (admin, provision) = (self.admin(&source.endpoint)?, source.endpoint.provision);
-            let info = source_info(admin.stream, admin.provision(provision).await?);
-            Ok(OpenSource { source: self.source(admin.stream, provision), info })
+            let uses_bookmark = admin.stream.starts_at_end() && provision != Provision::Assume;
+            let is_missing = uses_bookmark && admin.find_missing().await?.is_some();
+            let lost_at = if is_missing { bookmark.read().await? } else { None };
+            let warnings = admin.provision_at(provision, lost_at.as_deref()).await?;
+
+            let position = if uses_bookmark { admin.last_finished_id().await } else { None };
+            if let Some(position) = &position {
+                bookmark.save(position.clone()).await;
+            }
+
+            let source = self.source(admin.stream, provision, position);
+            if lost_at.is_some() {
+                source.report_lost_group();
+            }
+            Ok(OpenSource { source, info: source_info(admin.stream, warnings) })
         })
     }
 
@@ -70,8 +97,8 @@ impl Connection for Redis {
             }
             // The group for reading dead letters belongs to the host, so the host creates it
             // whatever `provision` says.
-            admin.create_from_start(DEAD_LETTER_GROUP).await?;
-            Ok(OpenSource::new(self.source(admin.stream, Provision::Assume)))
+            admin.create(DEAD_LETTER_GROUP, BEFORE_ALL).await?;
+            Ok(OpenSource::new(self.source(admin.stream, Provision::Assume, None)))
         })
     }
 

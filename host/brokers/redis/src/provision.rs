@@ -24,6 +24,11 @@ const MAX_IDLE_MILLIS: u64 = 30_000;
 const COMMANDS_TO_RECEIVE: [&str; 8] =
     ["XREADGROUP", "XREAD", "XPENDING", "XCLAIM", "XACK", "XRANGE", "XINFO", "XGROUP"];
 
+/// A group that starts after this id gets every entry.
+pub(crate) const BEFORE_ALL: &str = "0";
+/// A group that starts after this id gets only later entries.
+const LAST_ENTRY: &str = "$";
+
 /// A row of `XINFO GROUPS` or `XINFO CONSUMERS`.
 type Row = HashMap<String, Value>;
 
@@ -36,6 +41,15 @@ pub(crate) struct Admin<'a> {
 impl Admin<'_> {
     /// Creates or checks the stream and its group, as `mode` says.
     pub(crate) async fn provision(&self, mode: Provision) -> Result<Vec<Warning>, ProvisionError> {
+        self.provision_at(mode, None).await
+    }
+
+    /// Like `provision`, but a missing group starts after the id `bookmark`, if there is one.
+    pub(crate) async fn provision_at(
+        &self,
+        mode: Provision,
+        bookmark: Option<&str>,
+    ) -> Result<Vec<Warning>, ProvisionError> {
         if mode == Provision::Assume {
             return Ok(Vec::new());
         }
@@ -43,7 +57,8 @@ impl Admin<'_> {
         let mut warnings = self.check_server().await?;
         match self.find_missing().await? {
             Some(_) if mode == Provision::Create => {
-                self.create(self.stream.group(), self.stream.starts_at_end()).await?;
+                let start = if self.stream.starts_at_end() { LAST_ENTRY } else { BEFORE_ALL };
+                self.create(self.stream.group(), bookmark.unwrap_or(start)).await?;
             }
             Some(missing) => ProvisionError::check_differences(&self.stream.name, vec![missing])?,
             None => {}
@@ -53,27 +68,33 @@ impl Admin<'_> {
         Ok(warnings)
     }
 
-    /// Creates the stream and this group if they are missing. A new group gets every entry.
-    pub(crate) async fn create_from_start(&self, group: &str) -> Result<(), ProvisionError> {
-        self.create(group, false).await
-    }
-
-    async fn create(&self, group: &str, starts_at_end: bool) -> Result<(), ProvisionError> {
+    /// Creates the stream and this group if they are missing. A new group gets the entries after
+    /// the id `start`.
+    pub(crate) async fn create(&self, group: &str, start: &str) -> Result<(), ProvisionError> {
         let mut script = CREATE.key(&self.stream.name);
-        script.arg(group).arg(starts_at_end);
-        let reply = self.client.run::<Option<u64>>(&script, self.client.timeouts.admin).await;
+        script.arg(group).arg(start);
+        let reply = self.client.run::<bool>(&script, self.client.timeouts.admin).await;
         let stream = &self.stream.name;
         match reply.map_err(self.error_of("XGROUP CREATE"))? {
-            None => {}
-            Some(0) if group.is_empty() => tracing::info!(stream, "stream created"),
-            Some(0) => tracing::info!(stream, group, "group created"),
-            // Warn, because the group may not really be new. If the server had lost it, the skipped
-            // entries were meant for it.
-            Some(skipped) => {
-                tracing::warn!(stream, group, skipped, "group created after the existing entries");
-            }
+            false => {}
+            true if group.is_empty() => tracing::info!(stream, "stream created"),
+            true => tracing::info!(stream, group, after = start, "group created"),
         }
         Ok(())
+    }
+
+    /// The id up to which the source's group has finished all entries. `None` if the server doesn't
+    /// tell.
+    pub(crate) async fn last_finished_id(&self) -> Option<String> {
+        let (name, group) = (&self.stream.name, self.stream.group());
+        // Read the pending entries last, so that they include any that are delivered meanwhile.
+        let rows: Vec<Row> = self.try_query(cmd("XINFO").arg("GROUPS").arg(name)).await.ok()?;
+        let row = rows.iter().find(|row| column(row, "name").is_some_and(|it: String| it == group));
+        let last_delivered = column(row?, "last-delivered-id")?;
+
+        let (_, first_pending, _, _): (Value, Option<String>, Value, Value) =
+            self.try_query(cmd("XPENDING").arg(name).arg(group)).await.ok()?;
+        first_pending.map_or(Some(last_delivered), |id| id_before(&id))
     }
 
     /// Whether the stream exists. Fails if its name belongs to another type, such as a list.
@@ -86,7 +107,7 @@ impl Admin<'_> {
         }
     }
 
-    async fn find_missing(&self) -> Result<Option<Difference>, ProvisionError> {
+    pub(crate) async fn find_missing(&self) -> Result<Option<Difference>, ProvisionError> {
         let (name, group) = (&self.stream.name, self.stream.group());
         if group.is_empty() {
             return Ok((!self.has_stream().await?).then(|| Difference::missing("stream", name)));
@@ -272,6 +293,15 @@ impl Admin<'_> {
 /// Whether the server doesn't have the command, or denies it to a user who has signed in.
 fn is_hidden(error: &CallError) -> bool {
     error.kind == ErrorKind::Refused || error.status.as_deref() == Some("NOPERM")
+}
+
+fn id_before(id: &str) -> Option<String> {
+    let (millis, number) = id.split_once('-')?;
+    let (millis, number): (u64, u64) = (millis.parse().ok()?, number.parse().ok()?);
+    Some(match number.checked_sub(1) {
+        Some(number) => format!("{millis}-{number}"),
+        None => format!("{}-{}", millis.checked_sub(1)?, u64::MAX),
+    })
 }
 
 fn column<T: FromRedisValue>(row: &Row, name: &str) -> Option<T> {

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use pumphouse_contract::Clock;
 
 use crate::client::Client;
-use crate::provision::Admin;
+use crate::provision::{Admin, BEFORE_ALL};
 use crate::settings::{ClientSettings, Stream};
 
 pub(crate) struct Server {
@@ -41,14 +41,15 @@ impl Server {
     }
 
     /// Creates a source's stream and group again, and the destinations that the server may have lost
-    /// with them. It ignores `start`, because `"latest"` would skip the entries that have come since
-    /// the loss.
-    pub(crate) async fn restore(&self, source: &Stream) {
+    /// with them. The group continues after the id `bookmark`.
+    pub(crate) async fn restore(&self, source: &Stream, bookmark: &str) {
         let destinations = Vec::from_iter(self.own_destinations.lock().values().cloned());
-        for stream in destinations.iter().chain([source]) {
+        for (stream, start) in
+            destinations.iter().map(|it| (it, BEFORE_ALL)).chain([(source, bookmark)])
+        {
             // Ignore errors. If the source is still missing, its next receive tries again. A
             // missing destination is also created by the next `XADD`.
-            let _ = self.admin(stream).create_from_start(stream.group()).await;
+            let _ = self.admin(stream).create(stream.group(), start).await;
         }
     }
 }

@@ -84,6 +84,8 @@ pub(crate) struct GroupSource {
     stream: Stream,
     group: String,
     provision: Provision,
+    /// The id after which the group continues if the server loses it.
+    bookmark: String,
     schedule: Mutex<SearchSchedule>,
     watcher: Watcher,
     losses: Losses,
@@ -92,7 +94,12 @@ pub(crate) struct GroupSource {
 }
 
 impl GroupSource {
-    pub(crate) fn new(server: Arc<Server>, stream: Stream, provision: Provision) -> Self {
+    pub(crate) fn new(
+        server: Arc<Server>,
+        stream: Stream,
+        provision: Provision,
+        bookmark: String,
+    ) -> Self {
         let group =
             if stream.role == Role::DeadLetters { DEAD_LETTER_GROUP } else { stream.group() };
         Self {
@@ -105,7 +112,14 @@ impl GroupSource {
             server,
             stream,
             provision,
+            bookmark,
         }
+    }
+
+    /// Reports that the server had lost the group before this source was opened.
+    pub(crate) fn report_lost_group(&self) {
+        self.losses.record_answer(0);
+        self.losses.record_missing_group();
     }
 
     async fn long_poll(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, CallError> {
@@ -212,7 +226,7 @@ impl GroupSource {
     async fn recover_missing_group(&self) {
         self.losses.record_missing_group();
         if self.provision == Provision::Create {
-            self.server.restore(&self.stream).await;
+            self.server.restore(&self.stream, &self.bookmark).await;
         }
     }
 

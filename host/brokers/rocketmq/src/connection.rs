@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    Connection, Endpoint, OpenError, OpenSource, Position, Provision, ProvisionError, SinkInfo,
-    SourceConfig, SourceInfo,
+    Bookmark, Connection, Endpoint, MemoryBookmark, OpenError, OpenSource, Position, Provision,
+    ProvisionError, SinkInfo, SourceConfig, SourceInfo,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
 
@@ -20,7 +20,7 @@ impl Rocketmq {
     /// The topic or the group is missing or differs from `spec`. [`ProvisionError::is_retryable`]
     /// if RocketMQ is unavailable.
     pub async fn source(&self, spec: SourceSpec) -> Result<Arc<dyn Source>, ProvisionError> {
-        provision::source(self, &spec).await?;
+        provision::source(self, &spec, &MemoryBookmark::default()).await?;
         Ok(Arc::new(PopSource::new(self, &spec)))
     }
 
@@ -52,9 +52,17 @@ impl Connection for Rocketmq {
         &'a self,
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
+        Box::pin(async { self.open_source_at(source, &MemoryBookmark::default()).await })
+    }
+
+    fn open_source_at<'a>(
+        &'a self,
+        source: &'a SourceConfig,
+        bookmark: &'a dyn Bookmark,
+    ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
         Box::pin(async {
             let spec: &SourceSpec = source.endpoint.settings()?;
-            let info = provision::source(self, spec).await?;
+            let info = provision::source(self, spec, bookmark).await?;
             Ok(OpenSource { source: Arc::new(PopSource::new(self, spec)), info })
         })
     }

@@ -3,6 +3,7 @@
 //! the group's last commit. All calls block.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use pumphouse_contract::Mono;
 
@@ -14,6 +15,7 @@ use crate::client::error::Error;
 use crate::client::{self, Client, Consumer};
 use crate::metadata::{TopicId, are_different_topics};
 use crate::settings::{SourceSpec, Start};
+use crate::start::Offsets;
 
 /// A partition that is ready to be read. Its `window` will keep the unfinished records. `loss` is
 /// set if loading has found that records are gone.
@@ -101,13 +103,14 @@ pub(super) fn partitions(
     Ok(loaded.collect())
 }
 
-/// Commits the end of all partitions, unless the group has a commit.
+/// Commits `start_offsets`, unless the group has a commit.
 ///
-/// `start = "latest"` applies only once. A partition that is added later is read from its beginning,
-/// because its first records arrive before the group learns about it.
-pub(super) fn start_at_end(
+/// A partition that was added later is read from its beginning, because its first records arrive
+/// before the group learns about it. So is a topic that was created again.
+pub(super) fn commit_start(
     client: &Client,
     SourceSpec { topic, group, .. }: &SourceSpec,
+    start_offsets: &Offsets,
     topic_id: TopicId,
     consumer: &Consumer,
 ) -> Result<(), Error> {
@@ -117,13 +120,18 @@ pub(super) fn start_at_end(
         return Ok(());
     }
 
+    let is_same_topic = !are_different_topics(start_offsets.topic_id, topic_id);
     let mut commits = Vec::new();
     for number in partitions.iter().map(|it| it.number) {
-        let end = inspector.offsets(topic, number)?.end;
-        commits.push((number, Checkpoint::at(end).to_commit(topic_id)));
+        let Range { start, end } = inspector.offsets(topic, number)?;
+        let saved = start_offsets.by_partition.get(&number).copied();
+        let offset = saved.filter(|it| is_same_topic && (start..=end).contains(it));
+        commits.push((number, Checkpoint::at(offset.unwrap_or(start)).to_commit(topic_id)));
     }
     client::commit(consumer, topic, &commits)?;
-    tracing::warn!(topic, group, "no committed offsets; starting at the end of the topic");
+
+    let offsets = Vec::from_iter(commits.iter().map(|(_, commit)| commit.offset));
+    tracing::info!(topic, group, ?offsets, "group without offsets started");
     Ok(())
 }
 

@@ -14,6 +14,7 @@ use super::state::{Shared, State};
 use crate::client::Client;
 use crate::client::error::Error;
 use crate::settings::SourceSpec;
+use crate::start::Offsets;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const CHECK_INTERVAL_AFTER_PROBLEM: Duration = Duration::from_secs(1);
@@ -35,13 +36,14 @@ impl Memberships {
         &self,
         client: &Arc<Client>,
         spec: &SourceSpec,
+        start_offsets: Option<Offsets>,
     ) -> Result<Arc<Membership>, Error> {
         let (mut all, key) = (self.0.lock(), (spec.topic.clone(), spec.group.clone()));
         if let Some(membership) = all.get(&key).and_then(Weak::upgrade) {
             return Ok(membership);
         }
 
-        let membership = Arc::new(Membership::start(client, spec)?);
+        let membership = Arc::new(Membership::start(client, spec, start_offsets)?);
         all.retain(|_, other| other.strong_count() > 0);
         all.insert(key, Arc::downgrade(&membership));
         Ok(membership)
@@ -55,12 +57,17 @@ pub(super) struct Membership {
 }
 
 impl Membership {
-    fn start(client: &Arc<Client>, spec: &SourceSpec) -> Result<Self, Error> {
+    fn start(
+        client: &Arc<Client>,
+        spec: &SourceSpec,
+        start_offsets: Option<Offsets>,
+    ) -> Result<Self, Error> {
         let (sender, wakeups) = mpsc::sync_channel(1);
         let shared = Arc::new(Shared {
             state: Mutex::new(State::new(client.message_memory.add_holder())),
             changed: Notify::new(),
             wakeups: sender,
+            start_offsets,
             stopping: CancellationToken::new(),
         });
         let membership = Self { shared: shared.clone(), has_left: CancellationToken::new() };

@@ -38,6 +38,7 @@ use self::state::{LeasedBatch, PendingCommit, ReceiptData, Shared, State};
 use crate::client::Client;
 use crate::client::error::Error;
 use crate::settings::{SYSTEM, SourceSpec, Start};
+use crate::start::Offsets;
 
 /// How long a receive or a settlement waits for Kafka. This is shorter than the timeouts of our
 /// caller, the pump. A receive raises its records' delivery counts, and lowers them again if it
@@ -77,6 +78,7 @@ pub(crate) fn depth(client: &Client, spec: &SourceSpec) -> Result<u64, Error> {
 pub(crate) struct GroupSource {
     client: Arc<Client>,
     spec: SourceSpec,
+    start_offsets: Option<Offsets>,
     memberships: Arc<Memberships>,
     /// Our membership in the consumer group. It is `None` until the first receive, because a member
     /// that doesn't receive would keep its partitions from other hosts. After a reload, the new
@@ -95,9 +97,14 @@ impl GroupSource {
             membership: Mutex::new(memberships.get(&spec)),
             client,
             spec,
+            start_offsets: None,
             memberships,
             is_paused: watch::Sender::new(false),
         }
+    }
+
+    pub(crate) fn set_start_offsets(&mut self, offsets: Offsets) {
+        self.start_offsets = Some(offsets);
     }
 
     fn shared(&self) -> Option<Arc<Shared>> {
@@ -113,7 +120,11 @@ impl GroupSource {
     fn join(&self) -> Result<Option<Arc<Shared>>, Error> {
         let mut membership = self.membership.lock();
         if membership.is_none() && !*self.is_paused.borrow() {
-            *membership = Some(self.memberships.get_or_start(&self.client, &self.spec)?);
+            *membership = Some(self.memberships.get_or_start(
+                &self.client,
+                &self.spec,
+                self.start_offsets.clone(),
+            )?);
         }
         Ok(membership.as_ref().map(|membership| membership.shared.clone()))
     }

@@ -22,6 +22,7 @@ use super::memory::RecentRecords;
 use super::window::{DeliveryId, MAX_RECORDS, Window};
 use crate::client::error::Error;
 use crate::metadata::TopicId;
+use crate::start::Offsets;
 use crate::wire::Record;
 
 /// How long `status` shows a loss.
@@ -39,6 +40,8 @@ pub(super) struct Shared {
     pub(super) changed: Notify,
     pub(super) wakeups: SyncSender<()>,
     pub(super) stopping: CancellationToken,
+    /// Where the group begins if it has no commits. `None` for `start = "earliest"`.
+    pub(super) start_offsets: Option<Offsets>,
 }
 
 impl Shared {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use pumphouse_broker_common::MemoryBookmark;
 use pumphouse_contract::Count;
 use pumphouse_contract::ports::{Action, SettleFailure, Settlement, Source};
 use pumphouse_test_support::{
@@ -12,7 +13,8 @@ use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use crate::common::{
-    KEYS, PROTOCOLS, SECOND, Setup, assert_idle, assert_says, depth, next, poll, server, take,
+    Host, KEYS, PROTOCOLS, SECOND, Setup, assert_idle, assert_says, depth, next, open, poll,
+    server, take,
 };
 
 async fn with_each_protocol(partitions: u32, test: impl AsyncFn(Setup)) {
@@ -272,6 +274,28 @@ async fn a_pause_ends_with_its_source() {
     let _never_receives = host.source().await;
     old.close().await;
     setup.wait_for_members(0).await;
+}
+
+#[tokio::test]
+async fn latest_continues_at_the_bookmark_if_the_offsets_are_gone() {
+    let setup = Setup { start: "latest", ..Setup::with_partitions(1).await };
+    let bookmark = MemoryBookmark::default();
+    let start_host = async || {
+        let Host { connection, subscription } = setup.connect().await;
+        let opened =
+            open(async || connection.open_source_at(&subscription.source, &bookmark).await);
+        opened.await.unwrap().source
+    };
+
+    setup.send(&[("", "before the first start")]).await;
+    let source = start_host().await;
+    assert_idle(&*source).await;
+    source.close().await;
+
+    let delete = format!("consumer.group.ConsumerGroupCommand --delete --group {}", setup.topic);
+    assert_says(&server().await.tool(&delete, "").await.unwrap(), "successful");
+    setup.send(&[("", "waiting")]).await;
+    assert_eq!(body(&next(&*start_host().await).await), "waiting");
 }
 
 #[tokio::test]

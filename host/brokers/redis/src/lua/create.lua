@@ -1,6 +1,7 @@
--- Creates the stream and the group if they are missing. Returns false if both existed. Otherwise,
--- returns the number of existing entries that the new group skips, which may be 0.
-local starts_at_end = ARGV[2] == '1'
+-- Creates the stream and the group if they are missing. Returns whether one of them was.
+--
+-- The group starts after this id. '0' is before all entries, and '$' is the last one.
+local start = ARGV[2]
 
 local is_new = not has_stream()
 if is_new then
@@ -9,13 +10,26 @@ if is_new then
   redis.call('XGROUP', 'DESTROY', stream, 'temporary')
 end
 if group == '' or find_group() then
-  return is_new and 0
+  return is_new
+end
+
+local info = to_table(redis.call('XINFO', 'STREAM', stream))
+local function has_entry(first, last)
+  return redis.call('XRANGE', stream, first, last, 'COUNT', 1)[1] ~= nil
+end
+
+if start ~= '0' and start ~= '$' then
+  -- A stream that has never reached the id was created again, so all its entries are new.
+  local has_reached = info['last-generated-id'] == start or has_entry(start, '+')
+  if has_reached and has_entry('-', start) then
+    redis.call('XGROUP', 'CREATE', stream, group, start)
+    return true
+  end
+  start = '0'
 end
 
 -- ENTRIESREAD tells Redis how many entries were added before the group's start. Without it, the
 -- first receive couldn't tell whether entries were trimmed since the group was created.
-local info = to_table(redis.call('XINFO', 'STREAM', stream))
-local skipped = starts_at_end and info.length or 0
-local position = info['entries-added'] - info.length + skipped
-redis.call('XGROUP', 'CREATE', stream, group, starts_at_end and '$' or '0', 'ENTRIESREAD', position)
-return skipped
+local position = info['entries-added'] - (start == '0' and info.length or 0)
+redis.call('XGROUP', 'CREATE', stream, group, start, 'ENTRIESREAD', position)
+return true

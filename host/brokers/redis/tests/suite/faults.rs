@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use pumphouse_contract::ports::{PublishError, ReceiveError};
+use pumphouse_broker_common::MemoryBookmark;
+use pumphouse_contract::ports::{PublishError, ReceiveError, Source};
 use pumphouse_test_support::{ack, body, outgoing, reject, release, request};
 
 use crate::streams::{SOURCE, Streams};
@@ -12,6 +13,7 @@ against_both!(
     trimmed_entries_are_counted_unless_they_were_acknowledged,
     deleted_entries_that_nobody_has_read_are_counted_once,
     a_replaced_stream_is_reported,
+    a_lost_group_continues_at_its_bookmark,
     the_entry_with_the_highest_possible_id_can_be_retried,
     a_call_can_finish_although_its_entry_was_deleted,
     without_create_a_lost_stream_stays_missing,
@@ -78,6 +80,39 @@ async fn a_replaced_stream_is_reported(server: Server) {
     server.run_line("XGROUP CREATE orders work $ MKSTREAM");
     receive_now(&*source).await;
     assert!(source.problem().unwrap().contains("has gone back from 1 added entries to 0"));
+}
+
+async fn a_lost_group_continues_at_its_bookmark(server: Server) {
+    let latest = SOURCE.replace("earliest", "latest");
+    let streams = Streams::with(&server.url(), "provision = 'create'", &latest, "dead").await;
+    let bookmark = MemoryBookmark::default();
+    let open = async || streams.connection.open_source_at(&streams.source, &bookmark).await;
+    let assert_gets = async |source: &dyn Source, expected: &[&str]| {
+        assert_eq!(Vec::from_iter(receive_now(source).await.iter().map(body)), expected);
+    };
+
+    server.add("orders", "before the first start");
+    let source = open().await.unwrap().source;
+    server.add("orders", "pending");
+    assert_gets(&*source, &["pending"]).await;
+
+    // The group disappears while the host runs.
+    server.run_line("XGROUP DESTROY orders work");
+    source.receive(request(1, Duration::ZERO, LEASE)).await.unwrap_err();
+    assert_gets(&*source, &["pending"]).await;
+
+    // It disappears after a restart, while the host is stopped.
+    assert_eq!(open().await.unwrap().source.problem(), None);
+    server.run_line("XGROUP DESTROY orders work");
+    server.add("orders", "waiting");
+    let source = open().await.unwrap().source;
+    assert_gets(&*source, &["pending", "waiting"]).await;
+    assert!(source.problem().unwrap().contains("has disappeared"));
+
+    // A new stream has lower ids.
+    server.run_line("DEL orders");
+    server.run_line("XADD orders 1-0 body new");
+    assert_gets(&*open().await.unwrap().source, &["new"]).await;
 }
 
 async fn the_entry_with_the_highest_possible_id_can_be_retried(server: Server) {

@@ -9,7 +9,7 @@ mod group;
 mod offsets;
 mod topic;
 
-use pumphouse_broker_common::{SinkInfo, SourceInfo, Warning};
+use pumphouse_broker_common::{Bookmark, SinkInfo, SourceInfo, Warning};
 
 use self::admin::{Admin, BrokerNode};
 use self::broker_config::BrokerConfig;
@@ -21,10 +21,11 @@ use crate::settings::RETRY_PREFIX;
 use crate::{Provision, ProvisionError, Rocketmq, SinkSpec, SourceSpec, Start};
 
 /// Creates or checks a topic and the group that reads it. With `Provision::Assume`, their settings
-/// stay unknown. For `start = "latest"`, moves a new group to the topic's end.
+/// stay unknown. For `start = "latest"`, gives a group without a position its start.
 pub(crate) async fn source(
     rocketmq: &Rocketmq,
     spec: &SourceSpec,
+    bookmark: &dyn Bookmark,
 ) -> Result<SourceInfo, ProvisionError> {
     let mut info = SourceInfo::default();
     if spec.provision != Provision::Assume {
@@ -32,7 +33,8 @@ pub(crate) async fn source(
     }
     if spec.start == Start::Latest {
         let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
-        offsets::start_at_latest(&Admin::new(rocketmq, &topic), &topic, &group).await?;
+        let (admin, now) = (Admin::new(rocketmq, &topic), rocketmq.clock.wall());
+        offsets::start_at_latest(&admin, &topic, &group, bookmark, now).await?;
     }
     Ok(info)
 }

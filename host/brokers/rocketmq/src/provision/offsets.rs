@@ -1,7 +1,10 @@
 //! Reads and sets a consumer group's position in a topic.
 
+use std::collections::BTreeMap;
+
 use futures_util::future::try_join_all;
-use pumphouse_broker_common::{Position, StartingPoint};
+use pumphouse_broker_common::{Bookmark, Position, StartingPoint};
+use pumphouse_contract::Timestamp;
 use rocketmq_protocol::RequestCode;
 
 use super::admin::{Admin, BrokerNode, Call, request_with_fields};
@@ -12,6 +15,7 @@ use crate::{ProvisionError, Rocketmq, SourceSpec, Start};
 
 const GET_MIN: Call = (RequestCode::GetMinOffset, "GET_MIN_OFFSET");
 const GET_MAX: Call = (RequestCode::GetMaxOffset, "GET_MAX_OFFSET");
+const SEARCH: Call = (RequestCode::SearchOffsetByTimestamp, "SEARCH_OFFSET_BY_TIMESTAMP");
 const GET_POSITION: Call = (RequestCode::QueryConsumerOffset, "QUERY_CONSUMER_OFFSET");
 const SET_POSITION: Call = (RequestCode::UpdateConsumerOffset, "UPDATE_CONSUMER_OFFSET");
 
@@ -23,12 +27,19 @@ struct Queue<'a> {
     id: String,
 }
 
-/// Moves a group to the end of a topic, unless it already has a position in one of the queues. So
-/// if the topic later gets another queue, the group reads that queue from its first message.
+/// A bookmark, which stores have as JSON: when it was saved, in milliseconds since 1970, and the
+/// group's position by the queue's name.
+type Saved = (u64, BTreeMap<String, u64>);
+
+/// Moves a group to its bookmark, or else to the end of the topic, unless it already has a position
+/// in one of the queues. So if the topic later gets another queue, the group reads that queue from
+/// its first message. Saves the group's position as the new bookmark.
 pub(super) async fn start_at_latest(
     admin: &Admin<'_>,
     topic: &str,
     group: &str,
+    bookmark: &dyn Bookmark,
+    now: Timestamp,
 ) -> Result<(), ProvisionError> {
     let queues = list_queues(admin, topic).await?;
 
@@ -36,17 +47,33 @@ pub(super) async fn start_at_latest(
     // same new group. If we then find no position, that host hadn't finished its start when we read
     // the ends. So we can't skip a message that was sent after its start.
     let ends = try_join_all(queues.iter().map(|queue| queue.bound(GET_MAX))).await?;
-    let positions = try_join_all(queues.iter().map(|queue| queue.position(group))).await?;
-    if queues.is_empty() || positions.iter().any(Option::is_some) {
-        return Ok(());
+    let mut positions = try_join_all(queues.iter().map(|queue| queue.position(group))).await?;
+
+    if !queues.is_empty() && positions.iter().all(Option::is_none) {
+        let saved = bookmark.read().await?;
+        let saved: Option<Saved> = saved.map(|it| serde_json::from_str(&it).unwrap_or_default());
+        let starts = match &saved {
+            Some(saved) => try_join_all(queues.iter().map(|it| it.find_bookmark(saved))).await?,
+            None => ends,
+        };
+
+        // Set the positions one at a time. If a broker gets a group's first positions concurrently,
+        // it can confirm all and keep only one (`ConsumerOffsetManager.commitOffset` in RocketMQ
+        // 5.5).
+        for (queue, start) in queues.iter().zip(&starts) {
+            queue.set_position(group, *start).await?;
+        }
+        positions = starts.into_iter().map(Some).collect();
+        if saved.is_some() {
+            tracing::warn!(topic, group, "lost consumer group restored; messages may run again");
+        } else {
+            tracing::info!(topic, group, "new consumer group started after the existing messages");
+        }
     }
 
-    // Set the positions one at a time. If a broker gets a group's first positions concurrently, it
-    // can confirm all and keep only one (`ConsumerOffsetManager.commitOffset` in RocketMQ 5.5).
-    for (queue, end) in queues.iter().zip(ends) {
-        queue.set_position(group, end).await?;
-    }
-    tracing::info!(topic, group, "new consumer group started after the existing messages");
+    let named = queues.iter().zip(positions).filter_map(|(queue, at)| Some((queue.name(), at?)));
+    let saved: Saved = (now.0, named.collect());
+    bookmark.save(serde_json::json!(saved).to_string()).await;
     Ok(())
 }
 
@@ -112,6 +139,19 @@ async fn list_queues<'a>(
 }
 
 impl Queue<'_> {
+    fn name(&self) -> String {
+        format!("{}/{}", self.broker.name, self.id)
+    }
+
+    /// The offset at which a group continues. A topic that was created again reuses its offsets, so
+    /// the result is never after the first message that was stored since the bookmark was saved.
+    async fn find_bookmark(&self, (time, positions): &Saved) -> Result<u64, ProvisionError> {
+        let fields =
+            [("topic", self.topic), ("queueId", &self.id), ("timestamp", &time.to_string())];
+        let first_newer = self.read_offset(SEARCH, &fields).await?;
+        Ok(first_newer.min(positions.get(&self.name()).copied()).unwrap_or_default())
+    }
+
     /// With `GET_MIN`, the offset of the oldest message. With `GET_MAX`, the offset that the next
     /// message will get.
     async fn bound(&self, call: Call) -> Result<u64, ProvisionError> {

@@ -8,7 +8,7 @@ use rdkafka::consumer::Consumer as _;
 use super::{Member, RETRY_DELAY, SESSION_EXPIRED};
 use crate::client::error::{Error, from_kafka};
 use crate::client::{self, Rebalance, ffi, partition_list};
-use crate::settings::{SourceSpec, Start};
+use crate::settings::SourceSpec;
 use crate::source::load::{self, LoadedPartition};
 
 /// How long calls may continue after the group has asked for their partition.
@@ -58,8 +58,10 @@ impl Member<'_> {
 
         // Apply `start = "latest"` only at the first join. If the offsets are missing at a later
         // join, the topic was created again, and all its records are new.
-        if !self.shared.state.lock().has_ever_joined && self.spec.start == Start::Latest {
-            load::start_at_end(self.client, self.spec, self.topic_id, self.consumer)?;
+        if !self.shared.state.lock().has_ever_joined
+            && let Some(offsets) = &self.shared.start_offsets
+        {
+            load::commit_start(self.client, self.spec, offsets, self.topic_id, self.consumer)?;
         }
 
         self.shared.update(|state| {

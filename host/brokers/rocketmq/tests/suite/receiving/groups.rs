@@ -3,8 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_broker_common::{
+    Bookmark, Broker, Connection, ConnectionConfig, Endpoint, MemoryBookmark, Section, Settings,
+    SourceConfig,
+};
 use pumphouse_contract::ports::Source;
-use pumphouse_rocketmq::{Kind, Provision, ProvisionError, SourceSpec, Start};
+use pumphouse_rocketmq::{Kind, Provision, ProvisionError, RocketmqBroker, SourceSpec, Start};
 use pumphouse_test_brokers::remoting::{self, Message, SendBack};
 use pumphouse_test_brokers::{JavaClient, TopicKind};
 use pumphouse_test_support::{ack, eventually_some, release};
@@ -104,6 +108,40 @@ async fn only_a_new_group_starts_at_the_latest_message() {
         fixture.send("sent while the host was down").await;
         let source = open(&fixture, latest).await;
         assert_eq!(body(&receive_one(source.as_ref()).await), "sent while the host was down");
+    }
+}
+
+/// A second group with the first one's bookmark stands for a group whose positions are lost.
+#[tokio::test]
+async fn a_group_without_a_position_continues_at_its_bookmark() {
+    let (fixture, bookmark) = (Fixture::open(Kind::Normal).await, MemoryBookmark::default());
+    let start_host = async |fixture: &Fixture| {
+        let spec = SourceSpec::new(&fixture.name, &unique("lost"), Provision::Create);
+        let connection = ConnectionConfig {
+            broker: RocketmqBroker::default().info(),
+            name: None,
+            provision: Provision::Create,
+            section: Section::default(),
+        };
+        let endpoint = Endpoint {
+            settings: Settings::new(SourceSpec { start: Start::Latest, ..spec }),
+            ..Endpoint::new(&Arc::new(connection), &fixture.name)
+        };
+        let config = SourceConfig::new(endpoint, *fixture.source.capabilities());
+        fixture.rocketmq.open_source_at(&config, &bookmark).await.expect("a source").source
+    };
+    fixture.send("before the first start").await;
+    wait_until_stored(&fixture, 1).await;
+    start_host(&fixture).await;
+
+    // Another topic stands for one that was created again, whose first message is new.
+    let replaced = Fixture::open(Kind::Normal).await;
+    for (fixture, stored) in [(&fixture, 2), (&replaced, 1)] {
+        let saved = bookmark.read().await.expect("a bookmark").expect("a position");
+        fixture.send("waiting").await;
+        wait_until_stored(fixture, stored).await;
+        assert_eq!(body(&receive_one(start_host(fixture).await.as_ref()).await), "waiting");
+        bookmark.save(saved).await;
     }
 }
 
