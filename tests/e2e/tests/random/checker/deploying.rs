@@ -1,6 +1,7 @@
 //! Checks the promise that deploying and rolling back are safe, also during faults.
 
-use super::Checker;
+use super::excuses::{Excuse, first_of};
+use super::{Checker, moment};
 use crate::journal::{Effect, HandlerChange};
 use crate::protocol::Call;
 
@@ -35,7 +36,8 @@ fn a_replaced_version_gets_no_new_messages(
     let mut possible =
         changes[oldest.unwrap_or(0)..].iter().take_while(|it| it.period.from < life.to);
     let is_possible = possible.any(|it| it.version.is_none_or(|version| version == call.version));
-    if !is_possible && !checker.is_affected(Effect::Isolates, life) {
+    let is_isolated = checker.is_affected(Effect::Isolates, moment(call.time()));
+    if !is_possible && !checker.accept(first_of([(Excuse::IsolatedHost, is_isolated)])) {
         checker.fail_call("a message reached a version that was replaced", call);
     }
 }

@@ -7,6 +7,7 @@
 
 mod delays;
 mod deploying;
+mod excuses;
 mod report;
 mod results;
 mod retries;
@@ -20,6 +21,7 @@ use crate::evidence::{Evidence, History};
 use crate::features::Features;
 use crate::journal::{Effect, Journal, Period, Promise, Violation};
 use crate::protocol::Call;
+use excuses::Excuse;
 pub(crate) use report::Figures;
 
 /// How long a step's effects can outlast the step, because a host waits before it retries a failed
@@ -27,6 +29,11 @@ pub(crate) use report::Figures;
 const RECOVERY_SECONDS: i64 = 6;
 /// How long a busy host may take to notice that a worker has failed.
 const NOTICE_SECONDS: i64 = 2;
+/// The longest time from the beginning of a call until the broker has its outcome, on a busy
+/// machine.
+const SETTLE_SECONDS: i64 = 10;
+/// The deadline that most handlers have in this test.
+const CALL_SECONDS: i64 = 3;
 
 struct Checker<'a> {
     features: &'a Features,
@@ -65,6 +72,10 @@ pub(crate) fn check(features: &Features, evidence: &Evidence) -> (Figures, Optio
     (figures, (!violations.is_empty()).then(|| report::describe(evidence, violations)))
 }
 
+fn moment(time: Timestamp) -> Period {
+    Period { from: time, to: time }
+}
+
 impl<'a> Checker<'a> {
     fn histories(&self) -> impl Iterator<Item = &'a History> + use<'a> {
         self.evidence.histories.values()
@@ -98,6 +109,18 @@ impl<'a> Checker<'a> {
         self.is_affected(Effect::Interrupts, period)
     }
 
+    /// Whether a fault may have kept this call's outcome from reaching the broker.
+    fn may_have_lost_outcome(&self, call: &Call) -> bool {
+        let call_seconds = self.evidence.messages[call.number].body.sleep_ms as i64 / 1_000;
+        self.is_interrupted(moment(call.time()).widen(0, call_seconds + SETTLE_SECONDS))
+    }
+
+    /// Whether a handler's record that it is done with a message is only in the store. With one
+    /// handler, the message is simply removed.
+    fn needs_store_for_progress(&self, history: &History) -> bool {
+        self.is_order(history) && self.features.handlers.len() > 1
+    }
+
     /// The number of steps that may have made this handler's worker fail during the period.
     fn worker_faults(&self, handler: &str, period: Period) -> usize {
         if handler == Queue::Neighbour.handler() {
@@ -108,6 +131,11 @@ impl<'a> Checker<'a> {
 
     fn is_affected(&self, effect: Effect, period: Period) -> bool {
         self.journal.has(effect, period.widen(RECOVERY_SECONDS, 0))
+    }
+
+    /// Counts the excuse, and returns whether there is one.
+    fn accept(&mut self, excuse: Option<Excuse>) -> bool {
+        excuse.inspect(|excuse| self.figures.add_excuse(*excuse, 1)).is_some()
     }
 
     fn fail(&mut self, what: &'static str, number: usize, handler: &str) {

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use super::excuses::Excuse;
 use crate::evidence::{DeadLetter, Evidence, History};
 use crate::journal::{Effect, Violation};
 use crate::protocol::Call;
@@ -13,11 +14,14 @@ const MAX_EXAMPLES: usize = 2;
 const MAX_CALLS: usize = 12;
 const TIME: &str = "%H:%M:%S%.3f";
 
-pub(crate) struct Figures(BTreeMap<&'static str, usize>);
+pub(crate) struct Figures {
+    counts: BTreeMap<&'static str, usize>,
+    excuses: BTreeMap<Excuse, usize>,
+}
 
 impl Figures {
     pub(crate) const fn new() -> Self {
-        Self(BTreeMap::new())
+        Self { counts: BTreeMap::new(), excuses: BTreeMap::new() }
     }
 
     pub(super) fn of(evidence: &Evidence) -> Self {
@@ -52,23 +56,32 @@ impl Figures {
     }
 
     pub(crate) fn add(&mut self, name: &'static str, number: usize) {
-        *self.0.entry(name).or_default() += number;
+        *self.counts.entry(name).or_default() += number;
+    }
+
+    pub(super) fn add_excuse(&mut self, excuse: Excuse, number: usize) {
+        *self.excuses.entry(excuse).or_default() += number;
     }
 
     pub(crate) fn add_all(&mut self, other: &Self) {
-        other.0.iter().for_each(|(name, number)| self.add(name, *number));
+        other.counts.iter().for_each(|(name, number)| self.add(name, *number));
+        other.excuses.iter().for_each(|(excuse, number)| self.add_excuse(*excuse, *number));
     }
 
     pub(super) fn get(&self, name: &str) -> usize {
-        self.0.get(name).copied().unwrap_or_default()
+        self.counts.get(name).copied().unwrap_or_default()
     }
 }
 
 impl fmt::Display for Figures {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let figures = self.0.iter().filter(|(_, number)| **number > 0);
-        let figures = Vec::from_iter(figures.map(|(name, number)| format!("{number} {name}")));
-        f.write_str(&figures.join(", "))
+        let counts = self.counts.iter().filter(|(_, number)| **number > 0);
+        let counts = Vec::from_iter(counts.map(|(name, number)| format!("{number} {name}")));
+        let excuses = self.excuses.iter().filter(|(_, number)| **number > 0);
+        let excuses = Vec::from_iter(excuses.map(|(name, number)| format!("{number} {name:?}")));
+
+        let excuses = if excuses.is_empty() { "none".to_owned() } else { excuses.join(", ") };
+        write!(f, "{}\n  excuses: {excuses}", counts.join(", "))
     }
 }
 

@@ -2,7 +2,8 @@
 //! work that is missing. The checks in `state.rs` notice if a redrive repeats finished work.
 
 use super::Checker;
-use crate::evidence::History;
+use super::excuses::{Excuse, first_of};
+use crate::evidence::{DeadLetter, History};
 use crate::journal::{Effect, Period, Redriven, Suspicion};
 use crate::protocol::{PERMANENT, Until};
 
@@ -34,7 +35,12 @@ pub(super) fn check(checker: &mut Checker<'_>) {
             && checker.is_affected(Effect::FailsWorker, *period)
             && detail.contains("worker")
             && !detail.contains("this call");
-        if !checker.is_affected(*excuse, *period) && !has_lost_worker {
+        let name = if *excuse == Effect::Isolates { Excuse::IsolatedHost } else { Excuse::Fault };
+        let excuse = first_of([
+            (name, checker.is_affected(*excuse, *period)),
+            (Excuse::WorkerFault, has_lost_worker),
+        ]);
+        if !checker.accept(excuse) {
             checker.fail_run(what, detail.clone());
         }
     }
@@ -51,34 +57,39 @@ fn a_discard_removes_its_selection(checker: &mut Checker<'_>, history: &History)
             );
         }
 
-        let should_have_removed = |discard: &Period| {
-            letter.rejected_at < Some(discard.widen(COPY_SECONDS, 0).from)
-                && can_reach_everything(checker, *discard)
-        };
-        if is_selected
-            && !letter.is_saved
-            && checker.journal.discards.iter().any(should_have_removed)
-        {
-            checker.fail("a discard left what it selected", letter.number, &history.handler);
+        if !is_selected || letter.is_saved {
+            continue;
+        }
+        for discard in &checker.journal.discards {
+            let was_in_queue = letter.rejected_at < Some(discard.widen(COPY_SECONDS, 0).from);
+            if was_in_queue && !checker.accept(why_hidden(checker, letter, *discard)) {
+                checker.fail("a discard left what it selected", letter.number, &history.handler);
+            }
         }
     }
 }
 
 fn the_last_redrive_repairs_everything<'a>(checker: &mut Checker<'a>, history: &'a History) {
     let last = checker.journal.redrives.last().filter(|_| checker.journal.is_complete);
-    let Some(&last) = last.filter(|last| can_reach_everything(checker, **last)) else { return };
+    let Some(&last) = last else { return };
     if !checker.applied(history).is_empty() {
         return;
     }
 
     // The last redrive names no handler, so it can't repair a dead letter whose handler is unclear.
-    // So skip the dead letters that the broker itself has moved, which have no error, and those
-    // whose handler was renamed.
+    // That is the case if the broker itself has moved the message, so that it has no error, or if
+    // the handler was renamed.
     for left in history.dead_letters.iter().filter(|it| it.error.is_some()) {
-        let is_renamed =
-            checker.is_affected(Effect::Renames, checker.period_since_sent(left.number, last.to));
         let failure = checker.evidence.messages[left.number].body.failures.get(&history.handler);
-        if !is_renamed && failure.is_none_or(|(_, until)| *until != Until::Never) {
+        if failure.is_some_and(|(_, until)| *until == Until::Never) {
+            continue;
+        }
+
+        let life = checker.period_since_sent(left.number, last.to);
+        let is_renamed = history.handler == checker.features.handlers[0]
+            && checker.is_affected(Effect::Renames, life);
+        let excuse = first_of([(Excuse::Renamed, is_renamed)]).or(why_hidden(checker, left, last));
+        if !checker.accept(excuse) {
             checker.fail(
                 "a redrive left a message that would succeed",
                 left.number,
@@ -88,14 +99,28 @@ fn the_last_redrive_repairs_everything<'a>(checker: &mut Checker<'a>, history: &
     }
 }
 
-/// Whether the redrive or discard that ran during `job` could read all dead letters. It can't on an
-/// ordered source, where a dead letter that stays in its queue hides later dead letters with the
-/// same ordering key. It also can't soon after an interrupted job, whose leases hide dead letters
-/// for a while.
-fn can_reach_everything(checker: &Checker<'_>, job: Period) -> bool {
+/// Why the redrive or discard that ran during `job` may not have received this dead letter.
+fn why_hidden(checker: &Checker<'_>, letter: &DeadLetter, job: Period) -> Option<Excuse> {
     let jobs = checker.journal.redrives.iter().chain(&checker.journal.discards);
     let mut recent = jobs.filter(|other| job.widen(JOB_LEASE_SECONDS, 0).contains(other.to));
-    !checker.features.is_ordered && !recent.any(|job| checker.is_interrupted(*job))
+    first_of([
+        (Excuse::HiddenByOrder, shares_order_with_other_dead_letter(checker, letter)),
+        (Excuse::HiddenByLease, recent.any(|job| checker.is_interrupted(*job))),
+    ])
+}
+
+/// Whether the run has had another dead letter that an ordered destination may deliver first. That
+/// needs the same ordering key, except on RocketMQ, where many keys share one queue.
+fn shares_order_with_other_dead_letter(checker: &Checker<'_>, letter: &DeadLetter) -> bool {
+    let key_of = |number: usize| checker.evidence.messages[number].ordering_key.as_ref();
+    let Some(key) = key_of(letter.number) else { return false };
+
+    let numbers = checker.histories().flat_map(|history| {
+        let redriven = history.calls.iter().filter(|call| call.is_redriven).map(|call| call.number);
+        history.dead_letters.iter().map(|it| it.number).chain(redriven)
+    });
+    let has_shared_queues = checker.features.is_on("rocketmq");
+    numbers.filter(|number| has_shared_queues || key_of(*number) == Some(key)).count() > 1
 }
 
 fn a_pause_stops_calls(checker: &mut Checker<'_>, history: &History) {
@@ -106,9 +131,12 @@ fn a_pause_stops_calls(checker: &mut Checker<'_>, history: &History) {
     let journal = checker.journal;
     for call in history.calls.iter().filter(|call| !call.is_redriven) {
         let life = checker.period_since_sent(call.number, call.time());
-        let mut pauses =
-            journal.pauses.iter().filter(|it| it.contains(life.from) && it.contains(life.to));
-        if pauses.any(|pause| !journal.has(Effect::LosesStore, *pause)) {
+        let mut pauses = journal.pauses.iter();
+        let Some(pause) = pauses.find(|it| it.contains(life.from) && it.contains(life.to)) else {
+            continue;
+        };
+        if !checker.accept(first_of([(Excuse::LostStore, journal.has(Effect::LosesStore, *pause))]))
+        {
             checker.fail_call("a message was handled during a confirmed pause", call);
         }
     }

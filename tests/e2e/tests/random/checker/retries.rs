@@ -4,7 +4,8 @@
 //! A step is a fault or command during the run. The "neighbour" is a second tenant that must not be
 //! affected. Codes such as C-4 are rules in `docs/how-it-works/rules.md`.
 
-use super::{Checker, NOTICE_SECONDS, delays};
+use super::excuses::{Excuse, first_of};
+use super::{CALL_SECONDS, Checker, NOTICE_SECONDS, SETTLE_SECONDS, delays, moment};
 use crate::brokers::{Queue, REFUSAL};
 use crate::config::RETRY_WINDOW_SECONDS;
 use crate::evidence::{DeadLetter, History};
@@ -19,6 +20,10 @@ const MAX_NEIGHBOUR_WAIT_SECONDS: f64 = 12.0;
 /// How often a worker must fail during a message's calls before the host may blame the message. The
 /// second failure makes it a suspect, and the third counts against it (ADR 62).
 const FAILURES_UNTIL_BLAME: usize = 3;
+/// How often hosts must die during a message's calls before one may reject it (rule C-17).
+const KILLS_UNTIL_BLAME: usize = 3;
+/// A call's deadline starts up to this long before the handler logs the call.
+const START_SECONDS: i64 = 1;
 
 pub(super) fn check(checker: &mut Checker<'_>) {
     workers_fail_only_from_outside(checker);
@@ -26,11 +31,11 @@ pub(super) fn check(checker: &mut Checker<'_>) {
         for message in &history.messages {
             let calls = delivered_calls(history, message.body.number);
             if checker.is_order(history) {
-                the_limit_ends_retries(checker, &calls);
+                the_limit_ends_retries(checker, history, &calls);
             } else {
                 other_subscriptions_go_on(checker, &calls);
             }
-            no_delivery_is_wasted(checker, &calls);
+            no_delivery_is_wasted(checker, history, &calls);
         }
         delays::check(checker, history);
         only_first_deliveries_share_a_call(checker, history);
@@ -45,10 +50,9 @@ pub(super) fn check(checker: &mut Checker<'_>) {
 fn workers_fail_only_from_outside(checker: &mut Checker<'_>) {
     let evidence = checker.evidence;
     for line in &evidence.worker_failures {
-        let moment = Period { from: line.at(), to: line.at() }.widen(NOTICE_SECONDS, 0);
         if matches!(line.field("reason"), "killed" | "unresponsive")
             && line.field("tenant") == "acme"
-            && checker.journal.has(Effect::FailsWorker, moment)
+            && checker.journal.has(Effect::FailsWorker, moment(line.at()).widen(NOTICE_SECONDS, 0))
         {
             checker.figures.add("failed workers", 1);
         } else {
@@ -63,7 +67,8 @@ fn only_first_deliveries_share_a_call(checker: &mut Checker<'_>, history: &Histo
         // `--via source` publishes a new message, which has a first delivery.
         let via_source = checker.journal.first_redrive_via_source;
         let may_be_from_source = via_source.is_some_and(|began| began <= call.time());
-        if call.count > 0 || (call.is_redriven && !may_be_from_source) {
+        let excuse = first_of([(Excuse::RedriveViaSource, may_be_from_source)]);
+        if call.count > 0 || (call.is_redriven && !checker.accept(excuse)) {
             checker.fail_call("a retry or a redrive has shared its call", call);
         }
         checker.figures.add("messages in batches", 1);
@@ -77,7 +82,7 @@ fn delivered_calls(history: &History, number: usize) -> Vec<&Call> {
 
 /// Checks that a handler isn't called again after it has rejected the message or has failed in the
 /// last allowed delivery, unless a fault explains it (rule C-4).
-fn the_limit_ends_retries(checker: &mut Checker<'_>, calls: &[&Call]) {
+fn the_limit_ends_retries(checker: &mut Checker<'_>, history: &History, calls: &[&Call]) {
     let features = checker.features;
     let limit = match features.retry_limit {
         RetryLimit::Deliveries(limit) => limit,
@@ -87,14 +92,20 @@ fn the_limit_ends_retries(checker: &mut Checker<'_>, calls: &[&Call]) {
     for [failed, next] in calls.array_windows() {
         let was_last = rejects_immediately(checker, failed)
             || (failed.failure.is_some() && failed.count + 1 >= limit);
-        let life = checker.period_since_sent(next.number, next.time());
+        if !was_last || next.count <= failed.count {
+            continue;
+        }
+
         let between = Period { from: failed.time(), to: next.time() };
-        let is_explained = checker.is_interrupted(life)
-            || checker.is_affected(Effect::Releases, life)
-            || checker.worker_faults(&failed.handler, between) > 0
-            || checker.evidence.has_starved(failed)
-            || (failed.host != next.host && !features.shares_store);
-        if was_last && next.count > failed.count && !is_explained {
+        let has_other_store = failed.host != next.host && !features.shares_store;
+        let excuse = first_of([
+            (Excuse::Starved, checker.evidence.has_starved(failed)),
+            (Excuse::SeparateStores, has_other_store && checker.needs_store_for_progress(history)),
+            (Excuse::LostOutcome, checker.is_interrupted(between)),
+            (Excuse::WorkerFault, checker.worker_faults(&failed.handler, between) > 0),
+            (Excuse::Release, checker.is_affected(Effect::Releases, between)),
+        ]);
+        if !checker.accept(excuse) {
             checker.fail_call("a handler was called after its last chance", next);
         }
     }
@@ -105,45 +116,65 @@ fn other_subscriptions_go_on(checker: &mut Checker<'_>, calls: &[&Call]) {
     let message = &checker.evidence.messages[first.number];
     let wait = Period { from: message.sent_at.max(checker.journal.ready_at), to: first.time() };
 
-    // At a reload, the host stops waiting for a receive request if the broker is slow to answer it.
-    // The messages in that answer return only when their leases expire, which excuses a long wait.
-    let has_lost_delivery = first.count > 0 && checker.is_affected(Effect::Releases, wait);
-    if message.queue == Queue::Neighbour
-        && !has_lost_delivery
-        && wait.seconds() > MAX_NEIGHBOUR_WAIT_SECONDS
-        && !checker.is_interrupted(wait.widen(LONG_POLL_SECONDS, 0))
-    {
-        checker.fail_call("another tenant's message had to wait", first);
+    if message.queue == Queue::Neighbour && wait.seconds() > MAX_NEIGHBOUR_WAIT_SECONDS {
+        let excuse = first_of([
+            // At a reload, the host stops waiting for a receive request if the broker is slow to
+            // answer it. The messages in that answer return only when their leases expire.
+            (Excuse::Release, first.count > 0 && checker.is_affected(Effect::Releases, wait)),
+            (Excuse::Fault, checker.is_interrupted(wait.widen(LONG_POLL_SECONDS, 0))),
+        ]);
+        if !checker.accept(excuse) {
+            checker.fail_call("another tenant's message had to wait", first);
+        }
     }
 
-    let call = wait.widen(0, message.body.sleep_ms as i64 / 1_000);
-    if message.body.sleep_ms > 0 && calls.len() > 1 && !checker.is_interrupted(call) {
-        checker.fail_call("a slow call was aborted", first);
+    if message.body.sleep_ms > 0 && calls.len() > 1 {
+        let call = moment(first.time()).widen(0, message.body.sleep_ms as i64 / 1_000);
+        if !checker.accept(first_of([(Excuse::Fault, checker.is_interrupted(call))])) {
+            checker.fail_call("a slow call was aborted", first);
+        }
     }
 }
 
 /// Checks that a message's delivery count rises only with its calls, except that each step may cost
 /// it one delivery (rules C-18 and C-20). Only the embedded broker's count is exact enough for this
 /// check.
-fn no_delivery_is_wasted(checker: &mut Checker<'_>, calls: &[&Call]) {
+fn no_delivery_is_wasted(checker: &mut Checker<'_>, history: &History, calls: &[&Call]) {
     let Some(first) = calls.first().filter(|_| checker.features.is_on("embedded")) else { return };
 
     let (mut expected, mut from) = (0, checker.evidence.messages[first.number].sent_at);
     for call in calls {
         let period = Period { from, to: call.time() }.widen(1, 0);
-        let steps = checker.journal.count(Effect::Releases, period)
-            + checker.journal.count(Effect::Interrupts, period)
-            + checker.worker_faults(&call.handler, period);
-        // If a handler is renamed or the store is lost, the host forgets which handlers were done.
-        // It then calls such a handler again, with a count that has risen meanwhile.
-        let has_restarted =
-            [Effect::Renames, Effect::LosesStore].iter().any(|it| checker.journal.has(*it, period));
-
-        if call.count.saturating_sub(expected) as usize > steps && !has_restarted {
+        let wasted = call.count.saturating_sub(expected) as usize;
+        if wasted > 0 && !checker.accept(excuse_wasted_deliveries(checker, history, wasted, period))
+        {
             checker.fail_call("a message was delivered without a call", call);
         }
         (expected, from) = (call.count + 1, call.time());
     }
+}
+
+fn excuse_wasted_deliveries(
+    checker: &Checker<'_>,
+    history: &History,
+    wasted: usize,
+    period: Period,
+) -> Option<Excuse> {
+    let releases = checker.journal.count(Effect::Releases, period);
+    let faults = checker.journal.count(Effect::Interrupts, period);
+    let worker_faults = checker.worker_faults(&history.handler, period);
+    // If the host forgets that a handler was done, it calls that handler again. The count has risen
+    // meanwhile, through the retries of the other handlers.
+    let forgets =
+        |effect| checker.needs_store_for_progress(history) && checker.journal.has(effect, period);
+
+    first_of([
+        (Excuse::Release, wasted <= releases),
+        (Excuse::Fault, wasted <= releases + faults),
+        (Excuse::WorkerFault, wasted <= releases + faults + worker_faults),
+        (Excuse::Renamed, forgets(Effect::Renames)),
+        (Excuse::LostStore, forgets(Effect::LosesStore)),
+    ])
 }
 
 fn nothing_is_rejected_early(
@@ -161,43 +192,64 @@ fn nothing_is_rejected_early(
         return;
     };
     let life = checker.period_since_sent(number, rejected_at).widen(0, 1);
+    let is_own = |call: &&Call| call.number == number && life.contains(call.time());
+    let calls = Vec::from_iter(history.calls.iter().filter(is_own));
 
-    let worker_faults = checker.worker_faults(&history.handler, life);
-    if error.contains("the tenant's worker") {
-        if worker_faults < FAILURES_UNTIL_BLAME {
-            checker.fail("a message was blamed for its worker's failure", number, &history.handler);
+    // These errors don't come from the handler, so only a step can explain them.
+    let outside_cause = if error.contains("the tenant's worker") {
+        let faults = checker.worker_faults(&history.handler, life);
+        Some((Excuse::WorkerFault, faults >= FAILURES_UNTIL_BLAME))
+    } else if error.contains("the host was killed during") {
+        let kills = checker.journal.count(Effect::Interrupts, life);
+        Some((Excuse::KilledHosts, kills.min(calls.len()) >= KILLS_UNTIL_BLAME))
+    } else if error.contains(REFUSAL) {
+        let publishing = moment(rejected_at).widen(SETTLE_SECONDS, 1);
+        Some((Excuse::RefusedEvent, checker.is_interrupted(publishing)))
+    } else {
+        None
+    };
+    if let Some(cause) = outside_cause {
+        if !checker.accept(first_of([cause])) {
+            checker.fail("a message was blamed for another's failure", number, &history.handler);
         }
         return;
     }
 
-    let mut calls =
-        history.calls.iter().filter(|call| call.number == number && life.contains(call.time()));
-    let last_failure =
-        calls.rfind(|call| call.failure.is_some() && call.version < FIRST_BROKEN_VERSION);
-    // A good message can rightly be rejected for missing its deadline: on a busy machine, or while
-    // its call waits for a frozen host's database locks. Usually a logged call without a row shows
-    // that. But in a frozen worker, the deadline can pass before the call logs anything.
-    let was_slow = error.contains("deadline")
-        && (history.calls.len() > history.rows.len()
-            || features.has_manual_transactions
-            || worker_faults > 0);
-    // The host may reject a message if hosts have died during three of its calls (rule C-17).
-    let has_killed_hosts =
-        history.calls.len() >= 3 && checker.journal.count(Effect::Interrupts, life) >= 3;
-    if was_slow || has_killed_hosts || error.contains(REFUSAL) {
-        return;
-    }
-
-    let Some(last) = last_failure else {
-        return checker.fail("a good message became a dead letter", number, &history.handler);
-    };
-    let is_early = match features.retry_limit {
+    let is_early = |last: &Call| match features.retry_limit {
+        _ if last.is_redriven => false,
         RetryLimit::Deliveries(limit) => last.count + 1 < limit,
         RetryLimit::Window => life.seconds() < RETRY_WINDOW_SECONDS as f64,
         RetryLimit::None | RetryLimit::Native(_) => true,
     };
-    if is_early && !last.is_redriven && !rejects_immediately(checker, last) {
-        checker.fail_call("a message was rejected before its limit", last);
+    let mut calls = calls.into_iter().filter(|call| call.version < FIRST_BROKEN_VERSION);
+    let last_call = calls.clone().next_back();
+    let problem = match calls.rfind(|call| call.failure.is_some()) {
+        None => "a good message became a dead letter",
+        Some(last) if is_early(last) && !rejects_immediately(checker, last) => {
+            "a message was rejected before its limit"
+        }
+        Some(_) => return,
+    };
+
+    // A call can rightly miss its deadline: on a busy machine, or while it waits for a frozen
+    // host's database locks. That is an ordinary fault, so the limit on retries still applies.
+    let is_deadline = error.contains("deadline");
+    let has_run_until_deadline = last_call.is_some_and(|call| {
+        let deadline = moment(call.time()).widen(0, CALL_SECONDS - START_SECONDS).to;
+        deadline <= rejected_at && (features.rejects_faults || !is_early(call))
+    });
+    let may_be_frozen = [Effect::Interrupts, Effect::FailsWorker]
+        .into_iter()
+        .any(|effect| checker.is_affected(effect, moment(rejected_at)));
+    let can_reject_fault = features.rejects_faults
+        || matches!(features.retry_limit, RetryLimit::Deliveries(_) | RetryLimit::Window);
+
+    let excuse = first_of([
+        (Excuse::MissedDeadline, is_deadline && has_run_until_deadline),
+        (Excuse::DeadlineWhileFrozen, is_deadline && may_be_frozen && can_reject_fault),
+    ]);
+    if !checker.accept(excuse) {
+        checker.fail(problem, number, &history.handler);
     }
 }
 

@@ -5,6 +5,7 @@
 
 use std::collections::HashMap;
 
+use super::excuses::{Excuse, first_of};
 use super::{Checker, NOTICE_SECONDS};
 use crate::evidence::History;
 use crate::journal::Effect;
@@ -70,7 +71,11 @@ fn replies_stay_with_their_calls(checker: &mut Checker<'_>, history: &History) {
 fn background_work_is_done_or_reported(checker: &mut Checker<'_>) {
     for work in &checker.evidence.clean_stops {
         checker.figures.add("background work done before a stop", work.done);
-        if work.lost.len() > work.reported + work.aborted {
+        let reported = work.lost.len().min(work.reported);
+        let aborted = (work.lost.len() - reported).min(work.aborted);
+        checker.figures.add_excuse(Excuse::ReportedLoss, reported);
+        checker.figures.add_excuse(Excuse::AbortedCall, aborted);
+        if work.lost.len() > reported + aborted {
             for call in &work.lost {
                 checker.fail_call("background work was lost without a report", call);
             }
@@ -135,12 +140,9 @@ fn keys_stay_in_order(checker: &mut Checker<'_>) {
 
             if let (Some(earlier), Some(first)) =
                 (latest.get(&**key), history.calls.iter().find(is_own))
+                && first.began_at < earlier.began_at
             {
-                let life = checker.period_since_sent(earlier.number, earlier.time());
-                if first.began_at < earlier.began_at && !checker.journal.has(Effect::Isolates, life)
-                {
-                    report_overtaking(checker, earlier, first);
-                }
+                report_overtaking(checker, earlier, first);
             }
             if let Some(success) = history.successes.iter().find(is_own) {
                 latest.insert(key, success);
@@ -149,8 +151,8 @@ fn keys_stay_in_order(checker: &mut Checker<'_>) {
     }
 }
 
-/// Fails the run because `later` overtook `earlier`, unless a bug in Pub/Sub's emulator explains
-/// it.
+/// Fails the run because `later` overtook `earlier`, unless a host had lost its lease, or a
+/// bug in Pub/Sub's emulator explains it.
 ///
 /// When a stream ends, the emulator pushes a key's later messages to another stream, although an
 /// earlier one is still leased or delayed. `stream/overtaking.rs` in that broker's tests shows this
@@ -164,9 +166,12 @@ fn report_overtaking(checker: &mut Checker<'_>, earlier: &Call, later: &Call) {
     let around = wait.widen(NOTICE_SECONDS, NOTICE_SECONDS);
     let has_lost_stream = checker.evidence.stream_ends.iter().any(|end| around.contains(*end));
 
-    if has_step && has_lost_stream {
-        checker.figures.add("overtaken after a stream ended", 1);
-    } else {
+    let life = checker.period_since_sent(earlier.number, earlier.time());
+    let excuse = first_of([
+        (Excuse::IsolatedHost, checker.journal.has(Effect::Isolates, life)),
+        (Excuse::EndedStream, has_step && has_lost_stream),
+    ]);
+    if !checker.accept(excuse) {
         let what = "a later message overtook an earlier one with its key";
         checker.fail_call(what, earlier);
         checker.fail_call(what, later);

@@ -6,18 +6,16 @@
 //! is in the handler's database instead. Codes such as C-9 are rules in
 //! `docs/how-it-works/rules.md`.
 
-use super::{Checker, NOTICE_SECONDS};
+use jiff::Timestamp;
+
+use super::excuses::{Excuse, first_of};
+use super::{CALL_SECONDS, Checker, NOTICE_SECONDS, moment};
 use crate::config::MAX_CONCURRENCY;
 use crate::evidence::History;
 use crate::features::{DedupKey, SHORT_TTL};
 use crate::journal::{Effect, Period};
 use crate::protocol::Call;
 
-/// The longest time from the beginning of a call until the broker has its outcome, on a busy
-/// machine.
-const SETTLE_SECONDS: i64 = 10;
-/// The deadline that most handlers have in this test.
-const CALL_SECONDS: i64 = 3;
 /// A mark's time to live starts up to this long before the handler logs its call.
 const MARK_LEAD_SECONDS: f64 = 1.0;
 /// How many messages one fault can interrupt. A host has up to `MAX_CONCURRENCY` running calls, and
@@ -51,16 +49,25 @@ pub(super) fn check(checker: &mut Checker<'_>) {
 
 fn repeats_have_a_cause<'a>(checker: &mut Checker<'a>, history: &'a History) {
     for [first, second] in checker.applied(history).array_windows() {
-        if is_forgotten(checker, history, first, second) {
-            checker.figures.add("repeats after expired or lost state", 1);
-        } else if (!has_marks_in_database(checker, history)
-            && is_after_fault(checker, first, second))
-            || (!checker.commits_on_ack(history) && may_have_lost_answer(checker, first, second))
-        {
+        let is_unprotected = !has_marks_in_database(checker, history);
+        let has_lost_answer =
+            !checker.commits_on_ack(history) && may_have_lost_answer(checker, first, second);
+        let excuse = why_forgotten(checker, history, first, second).or(first_of([
+            (
+                Excuse::LostOutcome,
+                is_unprotected && is_after_fault(checker, history, first, second),
+            ),
+            (Excuse::WorkerFault, has_lost_answer),
+            (Excuse::EndedStream, is_unprotected && has_overtaken(checker, first)),
+        ]));
+
+        if matches!(excuse, Some(Excuse::LostOutcome | Excuse::WorkerFault)) {
             checker.figures.add(AFTER_FAULTS, 1);
-        } else if !has_marks_in_database(checker, history) && has_overtaken(checker, first) {
-            checker.figures.add("repeats after overtaking", 1);
-        } else if second.is_redriven {
+        }
+        if checker.accept(excuse) {
+            continue;
+        }
+        if second.is_redriven {
             checker.fail_call("a redrive repeated finished work", second);
         } else {
             checker.fail_call("finished work was repeated", second);
@@ -98,15 +105,21 @@ fn repeated_dead_letters_have_a_cause(checker: &mut Checker<'_>, history: &Histo
     copies.sort();
     copies.dedup();
 
-    for [_, (number, rejected_at)] in copies.array_windows().filter(|[a, b]| a.0 == b.0) {
-        let life = checker.period_since_sent(*number, *rejected_at);
-        let has_separate_stores = checker.features.hosts > 1 && !checker.features.shares_store;
-        if checker.is_interrupted(life)
-            || checker.is_affected(Effect::Renames, life)
-            || has_separate_stores
-        {
-            checker.figures.add("repeated dead letters", 1);
-        } else {
+    for [(_, first), (number, second)] in copies.array_windows().filter(|[a, b]| a.0 == b.0) {
+        let has_lost_outcome = checker.is_interrupted(Period { from: *first, to: *second })
+            || has_interrupted_call(checker, history, *second);
+        let calls = Vec::from_iter(history.calls.iter().filter(|call| call.number == *number));
+        let has_two_names = calls.array_windows().any(|[a, b]| a.current_name != b.current_name);
+        let has_two_stores = !checker.features.shares_store
+            && checker.needs_store_for_progress(history)
+            && calls.array_windows().any(|[a, b]| a.host != b.host);
+
+        let excuse = first_of([
+            (Excuse::Renamed, has_two_names),
+            (Excuse::SeparateStores, has_two_stores),
+            (Excuse::LostOutcome, has_lost_outcome),
+        ]);
+        if !checker.accept(excuse) {
             checker.fail(
                 "a handler has two dead letters for one message",
                 *number,
@@ -122,13 +135,12 @@ fn repeated_events_keep_their_identity(checker: &mut Checker<'_>, history: &Hist
         // The key may change in two cases. Either the handler was renamed, or the test sent a
         // duplicate message and the host no longer had the mark of the original. A redelivery of
         // the same message must keep its key.
-        let may_differ = first.call.current_name != second.call.current_name
-            || (history.messages.len() > 1
-                && is_forgotten(checker, history, &first.call, &second.call));
+        let excuse = why_forgotten(checker, history, &first.call, &second.call)
+            .filter(|excuse| *excuse == Excuse::Renamed || history.messages.len() > 1);
 
         if first.identity == second.identity {
             checker.figures.add("repeated events", 1);
-        } else if !may_differ {
+        } else if !checker.accept(excuse) {
             checker.fail_call("a repeated event has a different identity", &second.call);
         }
     }
@@ -166,8 +178,13 @@ fn has_marks_in_database(checker: &Checker<'_>, history: &History) -> bool {
     checker.commits_on_ack(history) && checker.features.key != DedupKey::None
 }
 
-/// Whether the second call's host had no way to know of the first.
-fn is_forgotten(checker: &Checker<'_>, history: &History, first: &Call, second: &Call) -> bool {
+/// Why the second call's host had no way to know of the first.
+fn why_forgotten(
+    checker: &Checker<'_>,
+    history: &History,
+    first: &Call,
+    second: &Call,
+) -> Option<Excuse> {
     let features = checker.features;
     let between = Period { from: first.time(), to: second.time() };
     let is_duplicate = first.number != second.number;
@@ -178,27 +195,34 @@ fn is_forgotten(checker: &Checker<'_>, history: &History, first: &Call, second: 
 
     let needs_store = !has_marks_in_database(checker, history)
         && (is_duplicate || features.handlers.len() > 1 || second.is_redriven);
-    let has_other_store = checker.journal.has(Effect::LosesStore, between)
-        || (first.host != second.host && !features.shares_store);
+    let has_other_store = first.host != second.host && !features.shares_store;
 
-    has_expired || (needs_store && has_other_store) || first.current_name != second.current_name
+    first_of([
+        (Excuse::Renamed, first.current_name != second.current_name),
+        (Excuse::ExpiredMark, has_expired),
+        (Excuse::LostStore, needs_store && checker.journal.has(Effect::LosesStore, between)),
+        (Excuse::SeparateStores, needs_store && has_other_store),
+    ])
 }
 
 /// Whether the first call's worker may have failed between its last log line and its answer. The
 /// host commits nothing without the answer.
 fn may_have_lost_answer(checker: &Checker<'_>, first: &Call, second: &Call) -> bool {
     let between = Period { from: first.time(), to: second.time() };
-    let call = Period { from: first.time(), to: first.time() }.widen(0, CALL_SECONDS);
+    let call = moment(first.time()).widen(0, CALL_SECONDS);
     [between, call].iter().all(|period| checker.worker_faults(&first.handler, *period) > 0)
 }
 
-fn is_after_fault(checker: &Checker<'_>, first: &Call, second: &Call) -> bool {
-    // If either call is a redrive, any fault since the message was sent explains the repeat. The
-    // fault may have left two dead letters, which were both redriven (rule C-9).
+fn is_after_fault(checker: &Checker<'_>, history: &History, first: &Call, second: &Call) -> bool {
+    // A fault after an earlier call may have left both a dead letter and its original, or two dead
+    // letters. A redrive then repeats the work, however much later it comes (rule C-9).
     if first.is_redriven || second.is_redriven {
-        return checker.is_interrupted(checker.period_since_sent(first.number, second.time()));
+        return has_interrupted_call(checker, history, second.time());
     }
-    let call_seconds = checker.evidence.messages[first.number].body.sleep_ms as i64 / 1_000;
-    let moment = Period { from: first.time(), to: first.time() };
-    checker.is_interrupted(moment.widen(0, call_seconds + SETTLE_SECONDS))
+    checker.may_have_lost_outcome(first)
+}
+
+/// Whether a fault may have lost the outcome of a call that began before this time.
+fn has_interrupted_call(checker: &Checker<'_>, history: &History, before: Timestamp) -> bool {
+    history.calls.iter().any(|call| call.time() < before && checker.may_have_lost_outcome(call))
 }
