@@ -67,14 +67,6 @@ groups:
           summary: "Dead letters of {{ $labels.subscription }} stay after a redrive: {{ $labels.result }}"
           description: "The redrive's output says why. `pumphouse dead-letters show` has the handler's new error."
 
-      - alert: PumphouseMessagesDiscarded
-        expr: sum by (subscription, reason) (increase(pumphouse_discarded_messages_total[15m])) > 0
-        labels:
-          severity: warning
-        annotations:
-          summary: "Rejected messages of {{ $labels.subscription }} were discarded ({{ $labels.reason }})"
-          description: "The subscription has no destination for them. Set dead_letter."
-
   - name: pumphouse-subscriptions
     rules:
       - alert: PumphouseGone

@@ -53,6 +53,9 @@ pub struct DestinationInfo {
     pub subscriptions: Vec<String>,
     /// Whether these subscriptions belong to different tenants.
     pub has_several_tenants: bool,
+    /// Whether no subscription sends to it now. It is then read and shown only while the index
+    /// lists dead letters in it.
+    pub is_unused: bool,
     /// Whether its broker can count its messages.
     pub reports_depth: bool,
     /// Whether a removed message stays readable for other programs, because the broker is a log.

@@ -115,8 +115,9 @@ impl Context {
 
         let mut destinations = self.destinations_with_former(with_matches);
         destinations.retain(|destination| {
+            let may_have_more = !is_located && !destination.is_unused;
             with_matches.contains(&destination.name)
-                || (!is_located && destination.subscriptions.iter().any(may_match))
+                || (may_have_more && destination.subscriptions.iter().any(may_match))
         });
         if let Some(owner) = &filter.owner {
             destinations.retain(|destination| owner.destinations.contains(&destination.name));

@@ -30,7 +30,10 @@ impl<'a> Plan<'a> {
         }
 
         let mut matches = Matches { configured: context.destination_names(), ..Matches::default() };
-        if *filter != Filter::default() {
+        if *filter == Filter::default() {
+            let counts = context.index.counts().await?.into_iter().map(|it| it.destination);
+            matches.destinations = counts.filter(|it| matches.configured.contains(it)).collect();
+        } else {
             context.for_each_entry(None, |entry| matches.add(filter, entry)).await?;
         }
         let has_found_all =

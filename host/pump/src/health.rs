@@ -27,14 +27,15 @@ pub(crate) enum Dependency {
     Database { handler: Arc<str> },
     /// The destination with this name in a handler's `grants.publish`.
     Destination { handler: Arc<str>, name: Arc<str> },
+    /// Room in a destination for dead letters.
+    RoomForDeadLetters,
 }
 
 impl Dependency {
-    /// The handler that needs this dependency. `None` for the store, which belongs to no single
-    /// handler.
+    /// The handler that needs this dependency. `None` if it belongs to no single handler.
     pub(crate) fn handler(&self) -> Option<&str> {
         match self {
-            Self::KeyStore | Self::BindingStates => None,
+            Self::KeyStore | Self::BindingStates | Self::RoomForDeadLetters => None,
             Self::Database { handler } | Self::Destination { handler, .. } => Some(handler),
         }
     }
@@ -55,6 +56,21 @@ struct Readiness {
 pub(crate) struct Health {
     subscription: Arc<str>,
     state: Mutex<Readiness>,
+    /// The number of [`WaitingRejection`]s.
+    waiting_rejections: Mutex<usize>,
+}
+
+/// A rejected message that waits for room in its destination. The outage ends with the last one.
+pub(crate) struct WaitingRejection<'a>(&'a Health);
+
+impl Drop for WaitingRejection<'_> {
+    fn drop(&mut self) {
+        let mut waiting = self.0.waiting_rejections.lock();
+        *waiting -= 1;
+        if *waiting == 0 {
+            self.0.end_outage(&Dependency::RoomForDeadLetters);
+        }
+    }
 }
 
 impl Health {
@@ -65,7 +81,7 @@ impl Health {
             outages: BTreeMap::new(),
             last_receive: now,
         });
-        Self { subscription, state }
+        Self { subscription, state, waiting_rejections: Mutex::new(0) }
     }
 
     /// The condition, and why the pump waits. `describe` adds a handler's name to its problem.
@@ -170,7 +186,20 @@ impl Health {
                     handler, problem, "destination failed; receiving stops until it works"
                 );
             }
+            Dependency::RoomForDeadLetters => {
+                error!(
+                    subscription,
+                    problem, "no room for dead letters; receiving stops until there is"
+                );
+            }
         }
+    }
+
+    pub(crate) fn wait_for_room(&self, problem: &str) -> WaitingRejection<'_> {
+        let mut waiting = self.waiting_rejections.lock();
+        *waiting += 1;
+        self.record_outage(&Dependency::RoomForDeadLetters, problem);
+        WaitingRejection(self)
     }
 
     pub(crate) fn end_outage(&self, dependency: &Dependency) {
@@ -186,6 +215,9 @@ impl Health {
             Dependency::Database { .. } => info!(subscription, handler, "database works again"),
             Dependency::Destination { name, .. } => {
                 info!(subscription, handler, destination = &**name, "destination works again");
+            }
+            Dependency::RoomForDeadLetters => {
+                info!(subscription, "no dead letter waits for room any more")
             }
         }
     }

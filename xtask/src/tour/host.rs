@@ -155,7 +155,7 @@ impl Host {
     /// Prepares a command of the binary with the configuration of this host.
     pub(crate) fn command(&self, verb: &str, arguments: &[&str]) -> Command {
         let mut command = Command::new(self.binary());
-        command.args([verb, "--config"]).arg(self.configuration()).args(arguments);
+        command.arg(verb).args(arguments).arg("--config").arg(self.configuration());
         command
     }
 
@@ -189,6 +189,13 @@ impl Host {
         let answer = output(&mut self.command("peek", &[queue, "--max", "100", "--json"]))?;
         let answer: Value = serde_json::from_str(&answer)?;
         Ok(answer["messages"].as_array().cloned().unwrap_or_default())
+    }
+
+    /// A subscription's dead letters, in the form of [`Self::peek`].
+    pub(crate) fn dead_letters(&self, subscription: &str) -> Result<Vec<Value>> {
+        let lines =
+            output(&mut self.command("dead-letters", &["export", "--subscription", subscription]))?;
+        Ok(lines.lines().map(serde_json::from_str).collect::<Result<_, _>>()?)
     }
 
     pub(crate) fn status(&self) -> Result<Value> {

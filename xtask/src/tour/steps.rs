@@ -8,6 +8,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use super::host::Host;
+use crate::run::output;
 
 /// Minimum number of messages during the replacement of the handler.
 const UNDER_LOAD: usize = 400;
@@ -40,11 +41,10 @@ fn title(text: &str) {
 fn ack(host: &Host) -> Result<()> {
     title("a message that is handled: its handler answers `ack`, and it is gone");
     host.publish("orders", r#"{"id":"A-1","quantity":2}"#)?;
-    host.wait_for("the order to be handled", |host| Ok(host.peek("orders")?.is_empty()))?;
-    for queue in ["orders-dead-letter", "orders-invalid"] {
-        ensure!(host.peek(queue)?.is_empty(), "the order came to {queue}");
-    }
-    println!("     handled and removed: the queue is empty, and so are its rejection destinations");
+    host.wait_for("the order to be handled", |host| {
+        Ok(count(host, "orders", "handled")? == 1 && host.peek("orders")?.is_empty())
+    })?;
+    println!("     handled and removed: the queue is empty");
     Ok(())
 }
 
@@ -78,15 +78,13 @@ fn deferral(host: &Host) -> Result<()> {
 }
 
 fn rejection(host: &Host) -> Result<()> {
-    title(
-        "a message that can never be handled: it goes to the invalid-message destination immediately",
-    );
+    title("a message that is rejected: the host keeps it as a dead letter, without any setting");
     host.publish("orders", "not an order")?;
-    host.wait_for(
-        "the message to be rejected",
-        |host| Ok(host.peek("orders-invalid")?.len() == 1),
-    )?;
-    show_metadata(&host.peek("orders-invalid")?, "Unacceptable")
+    host.wait_for("the message to be rejected", |host| Ok(host.peek("orders")?.is_empty()))?;
+    println!("     $ pumphouse dead-letters --subscription orders");
+    let summary = output(&mut host.command("dead-letters", &["--subscription", "orders"]))?;
+    summary.lines().for_each(|line| println!("     {line}"));
+    show_metadata(&host.dead_letters("orders")?, "Unacceptable")
 }
 
 fn faults(host: &Host) -> Result<()> {

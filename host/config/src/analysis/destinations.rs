@@ -6,19 +6,28 @@ use pumphouse_broker_common::{Endpoint, SourceConfig};
 
 use super::address::Addresses;
 use crate::sections::root::Config;
+use crate::sections::store_queue;
 use crate::sections::subscription::NATIVE;
 
-/// A queue or topic that is named in `dead_letter`, `invalid_message` or `native.dead_letter`.
+/// A queue or topic that is named in `dead_letter`, `invalid_message` or `native.dead_letter`, or a
+/// tenant's queues in the host's store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RejectionDestination {
-    /// Its spellings in the file, such as a name and a URL.
+    /// Its spellings, such as a name and a URL. Empty if no subscription sends to it any more.
     pub endpoints: Vec<Endpoint>,
     /// The source through which the host reads the dead letters.
     pub reader: SourceConfig,
-    /// The subscriptions whose rejected messages go there. Maps each one's name to its tenant.
+    /// The subscriptions whose rejected messages go there, or may have gone there under an earlier
+    /// configuration. Maps each one's name to its tenant.
     pub subscriptions: BTreeMap<String, String>,
     /// Whether a broker's own policy moves messages there.
     pub is_native: bool,
+}
+
+impl RejectionDestination {
+    fn new(reader: SourceConfig) -> Self {
+        Self { endpoints: Vec::new(), reader, subscriptions: BTreeMap::new(), is_native: false }
+    }
 }
 
 impl Config {
@@ -26,16 +35,26 @@ impl Config {
     #[must_use]
     pub fn rejection_destinations(&self) -> BTreeMap<String, RejectionDestination> {
         let addresses = Addresses::new(self);
+        let address_of =
+            |endpoint: &Endpoint| addresses.resolve_on_own_connection(endpoint).to_string();
         let mut all = BTreeMap::new();
         for subscription in &self.subscriptions {
+            // The store keeps what it got before the subscription had a `dead_letter`, so it is
+            // listed for every subscription.
+            let reader = store_queue::reader(&subscription.tenant);
+            let in_store = all.entry(address_of(&reader.endpoint));
+            let in_store = in_store.or_insert_with(|| RejectionDestination::new(reader));
+            in_store.subscriptions.insert(subscription.name.clone(), subscription.tenant.clone());
+            if subscription.uses_store_queue() {
+                in_store
+                    .endpoints
+                    .extend(subscription.dead_letter.iter().map(|it| it.endpoint.clone()));
+            }
+
             for (key, sink) in subscription.destinations() {
-                let address = addresses.resolve_on_own_connection(&sink.endpoint).to_string();
-                let destination = all.entry(address).or_insert_with(|| RejectionDestination {
-                    endpoints: Vec::new(),
-                    reader: sink.reader.clone(),
-                    subscriptions: BTreeMap::new(),
-                    is_native: false,
-                });
+                let destination = all.entry(address_of(&sink.endpoint));
+                let destination =
+                    destination.or_insert_with(|| RejectionDestination::new(sink.reader.clone()));
 
                 if !destination.endpoints.contains(&sink.endpoint) {
                     destination.endpoints.push(sink.endpoint.clone());

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use pumphouse_broker_common::{NativePolicy, SinkConfig, SourceInfo, Warning};
+use pumphouse_broker_common::{NativePolicy, SinkConfig, SourceInfo};
 use pumphouse_contract::ports::{Counter, Ordering};
 use pumphouse_contract::routing::Unmatched;
 use pumphouse_contract::{Jitter, LeaseBudget};
@@ -26,6 +26,8 @@ pub struct EffectiveSubscription<'a> {
     /// The subscription.
     pub subscription: &'a Subscription,
     all_handlers: &'a BTreeMap<String, HandlerConfig>,
+    /// Where the host's own queues are.
+    store: &'static str,
     /// What the broker has reported about the source, if it was asked.
     reported: Option<&'a SourceInfo>,
 }
@@ -35,11 +37,17 @@ impl Config {
     #[must_use]
     pub fn effective_subscriptions(&self) -> Vec<EffectiveSubscription<'_>> {
         let all_handlers = &self.handlers;
+        let store = match self.host.store {
+            Some(_) => "the shared store",
+            None if self.is_volatile() => "a temporary store",
+            None => "the store in the state folder",
+        };
         let valid = self.subscriptions.iter().filter(|it| it.has_known_handlers(all_handlers));
         valid
             .map(|subscription| EffectiveSubscription {
                 subscription,
                 all_handlers,
+                store,
                 reported: None,
             })
             .collect()
@@ -98,14 +106,23 @@ impl<'a> EffectiveSubscription<'a> {
         self.reported?.routes_rejections_to.clone()
     }
 
-    /// The clause "unless the queue has …", to append to "rejected messages are discarded". It is
-    /// for brokers that can be set up to keep such messages. Empty if the broker has reported all
-    /// its settings, because there is no doubt then.
-    fn discard_exception(&self) -> String {
-        let is_unverified = |warning| matches!(warning, &Warning::Unverified(_));
-        match self.reported {
-            Some(info) if !info.warnings.iter().any(is_unverified) => String::new(),
-            _ => self.subscription.discard_exception(),
+    /// Where a rejected message goes, if `sink` is its destination. `None` if it is discarded.
+    fn describe_destination(&self, sink: Option<&SinkConfig>) -> Option<String> {
+        match sink {
+            Some(sink) if !sink.endpoint.connection.is_store() => Some(sink.endpoint.to_string()),
+            Some(_) => {
+                self.rejection_route().or(Some(format!("{}{}", self.store, self.route_exception())))
+            }
+            None => self.rejection_route(),
+        }
+    }
+
+    /// The clause "unless the queue has …", for brokers that can be set up to take rejected
+    /// messages. Empty if the broker has reported its settings.
+    fn route_exception(&self) -> String {
+        match (self.reported, self.subscription.source.endpoint.broker().rejection_route) {
+            (None, Some(route)) => format!(", unless the queue has {route}"),
+            _ => String::new(),
         }
     }
 
@@ -114,11 +131,9 @@ impl<'a> EffectiveSubscription<'a> {
     pub fn rows(&self) -> Vec<(&'static str, String)> {
         let Subscription { source, dead_letter, invalid_message, .. } = self.subscription;
         let none = || "none".to_owned();
-        let describe = |sink: Option<&SinkConfig>| match sink {
-            Some(sink) => sink.endpoint.to_string(),
-            None => {
-                format!("none: messages are discarded{}", self.subscription.discard_exception())
-            }
+        let describe = |sink| {
+            let discarded = || format!("none: messages are discarded{}", self.route_exception());
+            self.describe_destination(sink).unwrap_or_else(discarded)
         };
         let ordering =
             if source.capabilities.ordering == Ordering::Key { "by key" } else { "none" };
@@ -272,9 +287,8 @@ impl fmt::Display for EffectiveSubscription<'_> {
         }
 
         let ends_in_rejection = self.subscription.delivery_limit().is_some() && !is_native_first;
-        let destination = dead_letter.as_ref().map(|sink| sink.endpoint.to_string());
-        let exception = self.discard_exception();
-        match (destination.or_else(|| self.rejection_route()), ends_in_rejection) {
+        let exception = self.route_exception();
+        match (self.describe_destination(dead_letter.as_ref()), ends_in_rejection) {
             (Some(destination), true) => write!(f, ", then {destination}")?,
             (Some(destination), false) => write!(f, "; rejected messages go to {destination}")?,
             (None, true) => write!(f, ", then discarded{exception}")?,

@@ -11,5 +11,6 @@ mod endpoint;
 pub(crate) mod host;
 mod native;
 pub(crate) mod root;
+pub(crate) mod store_queue;
 pub(crate) mod subscription;
 pub(crate) mod tenant;

@@ -20,7 +20,7 @@ use super::binding::{Binding, publish_grants};
 use super::condition::reject_misplaced_condition;
 use super::connection::BrokerSection;
 use super::tenant::HandlerConfig;
-use super::{endpoint, native};
+use super::{endpoint, native, store_queue};
 
 /// The key of the broker's own dead-letter policy.
 pub(crate) const NATIVE: &str = "native";
@@ -57,7 +57,8 @@ pub struct Subscription {
     pub allow_test_messages: bool,
     /// `max_deliveries`, `retry` and `on_fault`.
     pub policy: Policy,
-    /// The destination of rejected messages.
+    /// The destination of rejected messages, by default a queue in the host's store. `None` for
+    /// `"discard"`.
     pub dead_letter: Option<SinkConfig>,
     /// The destination of messages that are rejected as `unacceptable`.
     pub invalid_message: Option<SinkConfig>,
@@ -85,6 +86,7 @@ impl Subscription {
         let mut source = endpoint::read_source(table, sections);
         let bindings = Binding::read_all(table, handlers);
         let tenant = bindings.first().and_then(|first| first.handler.split('/').next());
+        let tenant = tenant.unwrap_or_default().to_owned();
         let unmatched = [("reject", Unmatched::Reject), ("ack", Unmatched::Ack)];
         let semantics =
             [("at-least-once", Semantics::AtLeastOnce), ("deduplicated", Semantics::Deduplicated)];
@@ -94,7 +96,7 @@ impl Subscription {
             DEFAULT_CONCURRENCY.max(batch.map_or(0, |batch| DEFAULT_BATCHES * batch.size));
         Some(Self {
             name: name.to_owned(),
-            tenant: tenant.unwrap_or_default().to_owned(),
+            tenant: tenant.clone(),
             bindings,
             unmatched: table.optional("unmatched", one_of(unmatched)).unwrap_or_default(),
             concurrency: table
@@ -106,7 +108,11 @@ impl Subscription {
             paused: table.optional("paused", boolean()).unwrap_or(false),
             allow_test_messages: table.optional("allow_test_messages", boolean()).unwrap_or(false),
             policy: read_policy(table),
-            dead_letter: endpoint::read_sink(table, "dead_letter", source.as_ref(), sections),
+            dead_letter: if table.has("dead_letter") {
+                read_dead_letter(table, source.as_ref(), sections)
+            } else {
+                Some(store_queue::destination(&tenant, name))
+            },
             invalid_message: endpoint::read_sink(
                 table,
                 "invalid_message",
@@ -174,7 +180,14 @@ impl Subscription {
         }
     }
 
-    /// Its *sinks*: the destinations in `dead_letter` and `invalid_message`, each with that key.
+    /// Whether its dead letters go to the host's store, because the file names no `dead_letter`.
+    #[must_use]
+    pub fn uses_store_queue(&self) -> bool {
+        self.dead_letter.as_ref().is_some_and(|sink| sink.endpoint.connection.is_store())
+    }
+
+    /// Its *sinks*: the destinations that the file names in `dead_letter` and `invalid_message`,
+    /// each with that key.
     pub fn sinks(&self) -> impl Iterator<Item = (&'static str, &SinkConfig)> {
         sinks(&self.dead_letter, &self.invalid_message)
     }
@@ -242,26 +255,34 @@ impl Subscription {
             && (self.reads_dead_letters || !self.counts_deliveries())
     }
 
-    /// The clause to append to "rejected messages are discarded" if the broker can be set up to
-    /// keep them. Empty for most brokers.
-    pub(crate) fn discard_exception(&self) -> String {
-        let route = self.source.endpoint.broker().rejection_route;
-        route.map(|route| format!(", unless the queue has {route}")).unwrap_or_default()
-    }
-
     /// The full path of one of its keys.
     pub(crate) fn key_path(&self, key: &str) -> String {
         format!("{}.{key}", join("subscriptions", &self.name))
     }
 }
 
-/// The destinations that are set, each with its key.
+/// The destinations that the file names, each with its key.
 pub(crate) fn sinks<'a>(
     dead_letter: &'a Option<SinkConfig>,
     invalid_message: &'a Option<SinkConfig>,
 ) -> impl Iterator<Item = (&'static str, &'a SinkConfig)> {
     let sinks = [("dead_letter", dead_letter), ("invalid_message", invalid_message)];
-    sinks.into_iter().filter_map(|(key, sink)| Some((key, sink.as_ref()?)))
+    let sinks = sinks.into_iter().filter_map(|(key, sink)| Some((key, sink.as_ref()?)));
+    sinks.filter(|(_, sink)| !sink.endpoint.connection.is_store())
+}
+
+/// `None` for `"discard"`.
+fn read_dead_letter(
+    subscription: &Table<'_>,
+    source: Option<&SourceConfig>,
+    sections: &[BrokerSection<'_>],
+) -> Option<SinkConfig> {
+    if subscription.has_table("dead_letter") {
+        return endpoint::read_sink(subscription, "dead_letter", source, sections);
+    }
+    let parser = one_of([("discard", ())]).or_described("a table that names a broker's queue");
+    subscription.optional("dead_letter", parser);
+    None
 }
 
 fn read_batch(table: &Table<'_>) -> Option<BatchSettings> {

@@ -254,7 +254,7 @@ impl Processor<'_> {
         recorder: &Recorder,
         record: &mut AttemptRecord<'_>,
         decision: &Decision,
-        waiter: &Waiter<'_>,
+        waiter: &mut Waiter<'_>,
     ) -> Action {
         let action = match decision {
             Decision::Ack => Action::Remove,
@@ -475,7 +475,7 @@ impl Processor<'_> {
             let decision = self.decide(binding, &mut attempt).await;
             let record = &mut attempt.record;
             let action =
-                self.end_attempt(binding.recorder(), record, &decision, &attempt.waiter).await;
+                self.end_attempt(binding.recorder(), record, &decision, &mut attempt.waiter).await;
 
             match decision {
                 // Bindings that back off share one delay, so that one redelivery serves them all.

@@ -2,8 +2,9 @@
 //! many, and makes those requests. Each request first reserves a *slot* for each message: its
 //! permits for the concurrency limits.
 //!
-//! If the broker keeps failing to remove messages, handling more of them would only cause repeats.
-//! The pump then slows down to *probes*: single messages that show whether removals work again.
+//! If messages keep staying at the broker, because their removals or their dead letters fail,
+//! handling more of them would only cause repeats. The pump then slows down to *probes*: single
+//! messages that show whether removals work again.
 
 mod capacity;
 pub(crate) mod open;
@@ -19,6 +20,7 @@ use tokio::time::{sleep, timeout};
 
 use self::capacity::{Capacity, Reservation};
 use crate::context::Context;
+use crate::health::{Dependency, OUTAGE_RETRY_DELAY};
 use crate::limits::Slot;
 use crate::process::schedule;
 use crate::settings::Subscription;
@@ -139,6 +141,9 @@ impl Receiver {
         schedule::wait_until_store_works(&self.context).await;
         for binding in &self.context.bindings {
             binding.wait_for_dependencies().await;
+        }
+        while self.context.health.is_unavailable(&Dependency::RoomForDeadLetters) {
+            sleep(OUTAGE_RETRY_DELAY).await;
         }
     }
 

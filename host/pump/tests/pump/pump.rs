@@ -339,6 +339,40 @@ async fn c_14_the_handler_is_called_again_while_the_destination_fails() {
     assert_eq!((setup.handler.calls().len(), setup.events.count("CopyFailed")), (15, 12));
 }
 
+/// Starts a pump with 1,000 messages that its handler rejects, and lets five minutes pass.
+async fn reject_for_five_minutes(setup: &Setup) -> Pump {
+    (0..1_000).for_each(|n| setup.source.publish(&n.to_string(), None));
+    let pump = setup.start();
+    sleep(Duration::from_mins(5)).await;
+    pump
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_13_the_subscription_waits_while_its_destination_is_full() {
+    let setup = setup(CAPABILITIES, CONCURRENT, rejecting());
+    *setup.dead_letter.has_no_room.lock().unwrap() = true;
+    let pump = reject_for_five_minutes(&setup).await;
+    assert!(setup.handler.calls().len() <= CONCURRENT, "{}", setup.handler.calls().len());
+    assert_eq!(pump.status().condition, Condition::Waiting);
+
+    *setup.dead_letter.has_no_room.lock().unwrap() = false;
+    eventually("removed", || setup.source.left() == 0).await;
+    assert_eq!(setup.handler.calls().len(), 1_000);
+    stop(&pump).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_14_the_subscription_slows_down_while_its_destination_is_unavailable() {
+    let setup = setup(CAPABILITIES, CONCURRENT, rejecting());
+    *setup.dead_letter.refuse.lock().unwrap() = u32::MAX;
+    let pump = reject_for_five_minutes(&setup).await;
+    assert!(setup.handler.calls().len() < 100, "{}", setup.handler.calls().len());
+
+    *setup.dead_letter.refuse.lock().unwrap() = 0;
+    eventually("removed", || setup.source.left() == 0).await;
+    stop(&pump).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn c_12_without_a_destination_a_rejected_message_is_removed() {
     let mut setup = setup(CAPABILITIES, CONCURRENT, rejecting());

@@ -8,6 +8,7 @@ pub(crate) mod notes;
 pub(crate) mod open;
 mod position;
 mod shared;
+mod store_queues;
 #[cfg(test)]
 mod tests;
 
@@ -25,11 +26,13 @@ use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::ports::{Queues, Sink, Source};
 use pumphouse_embedded::EmbeddedBroker;
 use pumphouse_pump::{Sinks, SystemClock};
+use pumphouse_store::queues::StoreQueues;
 use tokio::sync::OnceCell;
 
 use inspect::SinkAnswers;
 use lazy::LazyConnection;
 pub(crate) use shared::SharedSinks;
+use store_queues::StoreConnection;
 
 use crate::error::name_handler_if_several;
 
@@ -53,6 +56,8 @@ pub(crate) struct Endpoints {
 #[derive(Clone)]
 pub struct Connections {
     configured: Arc<[Arc<LazyConnection>]>,
+    /// The queues in the store. `None` without a host.
+    store: Option<Arc<dyn Connection>>,
     context: ConnectContext,
     sink_answers: Arc<SinkAnswers>,
 }
@@ -71,7 +76,12 @@ impl Connections {
             state_directory: config.host.state.clone(),
             message_memory: MessageMemory::new(pumphouse_sandbox::host_memory()),
         };
-        Self { configured: reuse_or_create(config, &[]), context, sink_answers: Arc::default() }
+        Self {
+            configured: reuse_or_create(config, &[]),
+            store: None,
+            context,
+            sink_answers: Arc::default(),
+        }
     }
 
     /// The limit on the memory that the received messages of all subscriptions take together. A
@@ -87,11 +97,18 @@ impl Connections {
         Ok(connections)
     }
 
+    /// Adds the queues in the host's store.
+    pub(crate) fn with_store(self, queues: Arc<dyn StoreQueues>) -> Self {
+        let store = StoreConnection::new(queues, self.context.clock.clone());
+        Self { store: Some(Arc::new(store)), ..self }
+    }
+
     /// Prepares the connections for a new configuration. Reuses each connection whose section in
     /// the configuration file is unchanged.
     pub(crate) async fn reopen(&self, config: &Config) -> Result<Self, OpenError> {
         let connections = Self {
             configured: reuse_or_create(config, &self.configured),
+            store: self.store.clone(),
             context: self.context.clone(),
             sink_answers: Arc::default(),
         };
@@ -129,9 +146,10 @@ impl Connections {
     }
 
     async fn connect(&self, endpoint: &Endpoint) -> Result<Arc<dyn Connection>, OpenError> {
-        match self.find(endpoint) {
-            Some(lazy) => lazy.connect(&self.context).await,
-            None => {
+        match (self.find(endpoint), &self.store) {
+            (Some(lazy), _) => lazy.connect(&self.context).await,
+            (None, Some(store)) if endpoint.connection.is_store() => Ok(store.clone()),
+            (None, _) => {
                 Err(OpenError::fatal(format!("the connection of {endpoint} is not configured")))
             }
         }
@@ -174,7 +192,10 @@ impl Connections {
         source: &SourceConfig,
         sink: &OnceCell<Arc<dyn Sink>>,
     ) -> Option<u64> {
-        let _permit = self.find(&source.endpoint)?.depth_requests.acquire().await.ok()?;
+        let _permit = match self.find(&source.endpoint) {
+            Some(lazy) => Some(lazy.depth_requests.acquire().await.ok()?),
+            None => None,
+        };
         sink.get_or_try_init(|| self.publisher(source)).await.ok()?.depth().await.ok()?.messages
     }
 
@@ -233,8 +254,11 @@ impl Connections {
         let OpenSource { source, mut info } = self.open_source(source).await?;
         info.counts_deliveries = Some(source.capabilities().count_advances);
 
+        // The broker's own route for rejected messages takes the place of the store (C-12).
+        let is_routed = subscription.uses_store_queue() && info.routes_rejections_to.is_some();
+        let dead_letter = if is_routed { None } else { endpoint(dead_letter) };
         let sinks = Sinks {
-            dead_letter: self.share_sink(endpoint(dead_letter), shared).await?,
+            dead_letter: self.share_sink(dead_letter, shared).await?,
             invalid_message: self.share_sink(endpoint(invalid_message), shared).await?,
         };
 

@@ -16,7 +16,7 @@ const OTHERS: u32 = 0o077;
 const OTHERS_READ: u32 = 0o055;
 
 /// The entries of the state directory that may have private data, except the cache.
-const ENTRIES: [&str; 19] = [
+const ENTRIES: [&str; 22] = [
     TOKEN_FILE,
     ADDRESS_FILE,
     "broker",
@@ -29,6 +29,9 @@ const ENTRIES: [&str; 19] = [
     LAST_KNOWN_FILE,
     "moved-to-store",
     "paused",
+    "queues.db",
+    "queues.db-shm",
+    "queues.db-wal",
     "state.db",
     "state.db-shm",
     "state.db-wal",

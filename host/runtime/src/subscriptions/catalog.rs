@@ -22,6 +22,7 @@ impl Catalog for Registry {
                 name: name.clone(),
                 subscriptions: destination.subscriptions.keys().cloned().collect(),
                 has_several_tenants: tenants.len() > 1,
+                is_unused: destination.endpoints.is_empty(),
                 reports_depth: broker.reports_depth,
                 keeps_removed_messages: broker.keeps_removed_messages,
                 max_silence: broker.max_silence,

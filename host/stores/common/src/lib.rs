@@ -1,4 +1,4 @@
-//! The store: what a host remembers, apart from the messages themselves.
+//! The store: what a host remembers, apart from the messages at its brokers.
 //!
 //! A single host keeps it in SQLite. Several hosts share it in PostgreSQL, and coordinate only
 //! through it. All times come from the store's clock, never from a host's.
@@ -11,9 +11,11 @@
 
 pub mod cluster;
 pub mod dead_letters;
+pub mod envelope;
 pub mod logs;
 pub mod migrations;
 pub mod pauses;
+pub mod queues;
 pub mod secrets;
 pub mod tenants;
 pub mod timeline;
@@ -29,6 +31,7 @@ use crate::cluster::Cluster;
 use crate::dead_letters::Index;
 use crate::logs::Logs;
 use crate::pauses::Pauses;
+use crate::queues::StoreQueues;
 use crate::secrets::Secrets;
 use crate::tenants::TenantRecords;
 use crate::timeline::Timeline;
@@ -46,6 +49,8 @@ pub struct Store {
     pub binding_states: Arc<dyn BindingStates>,
     /// The index of dead letters.
     pub dead_letters: Arc<dyn Index>,
+    /// The dead letters of subscriptions that name no destination.
+    pub queues: Arc<dyn StoreQueues>,
     /// The paused subscriptions.
     pub pauses: Arc<dyn Pauses>,
     /// The tokens of tenants.

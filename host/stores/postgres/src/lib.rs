@@ -41,6 +41,7 @@ mod logs;
 mod migrations;
 mod parameter;
 mod purge;
+mod queues;
 mod rehearsal;
 mod schema;
 mod secrets;
@@ -65,6 +66,7 @@ use crate::dead_letters::PostgresIndex;
 use crate::jobs::PostgresJobs;
 use crate::keys::PostgresKeyStore;
 use crate::logs::PostgresLogs;
+use crate::queues::PostgresQueues;
 pub use crate::rehearsal::{RehearsalError, is_login_denied, rehearse};
 use crate::secrets::PostgresSecrets;
 use crate::sign_in_codes::PostgresSignInCodes;
@@ -142,6 +144,7 @@ pub async fn open(
             reader: pool(TIMELINE_CONNECTIONS),
         }),
         versions: Arc::new(PostgresVersions::new(&connector)),
+        queues: Arc::new(PostgresQueues::new(&connector)),
         dead_letters: Arc::new(PostgresIndex::new(connector)),
         pauses: cluster.clone(),
         cluster: Some(cluster),

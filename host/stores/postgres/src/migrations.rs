@@ -52,6 +52,9 @@ pub(crate) async fn convert(client: &mut Client) -> Result<(), Error> {
     if found < 17 {
         split_values(&sql).await?;
     }
+    if found < 18 {
+        sql.batch_execute(include_str!("migrations/18.sql")).await?;
+    }
     sql.commit().await?;
 
     tracing::info!(from = found, to = VERSION, "store converted");

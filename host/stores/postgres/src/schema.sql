@@ -145,6 +145,30 @@ END $$;
 CREATE TRIGGER update_share AFTER INSERT OR UPDATE OR DELETE ON pumphouse.dead_letters
 FOR EACH ROW EXECUTE FUNCTION pumphouse.update_share();
 
+-- The host's own queues. `size` is the sum of the messages' sizes.
+CREATE TABLE pumphouse.queues (
+    tenant text,
+    subscription text,
+    messages bigint NOT NULL,
+    size bigint NOT NULL,
+    PRIMARY KEY (tenant, subscription)
+);
+
+CREATE TABLE pumphouse.queued_messages (
+    id text PRIMARY KEY,
+    tenant text NOT NULL,
+    subscription text NOT NULL,
+    position bigserial,
+    -- Milliseconds since 1970.
+    published_at bigint NOT NULL,
+    size bigint NOT NULL,
+    -- The message apart from its body, in JSON.
+    envelope bytea NOT NULL,
+    body bytea NOT NULL
+);
+CREATE INDEX queued_messages_by_position ON pumphouse.queued_messages (tenant, position);
+CREATE INDEX queued_messages_by_age ON pumphouse.queued_messages (tenant, subscription, published_at);
+
 -- The destinations in which a host may hold leases.
 CREATE TABLE pumphouse.leased_destinations (destination text PRIMARY KEY);
 

@@ -1,4 +1,4 @@
-//! The errors of the store's three SQLite files, with advice for operators.
+//! The errors of the store's SQLite files, with advice for operators.
 
 use std::path::{Path, PathBuf};
 

@@ -1,13 +1,13 @@
 //! The store of a single host, in its state directory. Hosts that share a store use
 //! `pumphouse-postgres` instead.
 //!
-//! Three modules have a SQLite file each, so that they don't delay each other. `keys` records which
-//! messages were handled, and by which handlers. `dead_letters` has the index of dead letters, and
-//! `tenants` has what tenants store. `pauses` uses plain files. Locks are in memory, because no
-//! other process uses the directory.
+//! Four modules have a SQLite file each, so that they don't delay each other. `keys` records which
+//! messages were handled, and by which handlers. `queues` has the host's own queues, `dead_letters`
+//! has the index of dead letters, and `tenants` has what tenants store. `pauses` uses plain files.
+//! Locks are in memory, because no other process uses the directory.
 //!
 //! These modules don't use each other. `transfer` reads all of them, to move their data into a
-//! shared store. Below them are `connection`, `error`, `space` and `time`.
+//! shared store. Below them are `connection`, `error`, `lazy`, `space` and `time`.
 //!
 //! # Example
 //!
@@ -37,7 +37,9 @@ mod connection;
 mod dead_letters;
 mod error;
 mod keys;
+mod lazy;
 mod pauses;
+mod queues;
 mod space;
 mod tenants;
 mod time;
@@ -54,6 +56,7 @@ use pumphouse_store::Store;
 pub use transfer::move_to;
 
 use crate::pauses::PauseFiles;
+use crate::queues::SqliteQueues;
 use crate::tenants::TenantDatabase;
 
 /// Checks all files of the store in `directory`, and changes nothing. Blocks.
@@ -64,6 +67,7 @@ pub fn check_files(directory: &Path) -> Result<(), StoreOpenError> {
     for (file, schema) in [
         (DATABASE_FILE, keys::database::SCHEMA),
         (dead_letters::FILE, dead_letters::SCHEMA),
+        (queues::FILE, queues::SCHEMA),
         (tenants::FILE, tenants::SCHEMA),
     ] {
         let path = directory.join(file);
@@ -84,7 +88,7 @@ pub fn open(directory: &Path) -> Result<Store, StoreOpenError> {
 }
 
 /// Like [`open`], for a host whose messages are all in memory. The records of handled messages and
-/// the index of dead letters are temporary too. Tenants' data and pauses still go to `directory`.
+/// the dead letters are temporary too. Tenants' data and pauses still go to `directory`.
 ///
 /// # Errors
 /// A thread can't be started.
@@ -99,6 +103,7 @@ fn open_with(directory: &Path, for_messages: Option<&Path>) -> Result<Store, Sto
         keys: keys.clone(),
         binding_states: keys,
         dead_letters: Arc::new(SqliteIndex::open(for_messages)?),
+        queues: Arc::new(SqliteQueues::new(for_messages)),
         pauses: Arc::new(PauseFiles::new(directory)),
         tenants: tenants.clone(),
         secrets: tenants.clone(),

@@ -1,4 +1,4 @@
-//! Decides how much of the disk the index of dead letters and the tenants' data may use.
+//! Decides how much of the disk the queues, the index of dead letters and the tenants' data may use.
 //!
 //! The index has a *reserve*: a file that only occupies space. Deleting rows also needs space, so
 //! on a full disk the index frees the reserve for the duration of a request.
@@ -37,13 +37,8 @@ impl Space {
         space
     }
 
-    /// How many more bytes of messages a tenant may store, if it already has `used` bytes. At least
-    /// twice the tenant's total must remain free on the disk. For example, with 300 MB free, a
-    /// tenant without messages may store about 100 MB. The embedded broker's queues have the same
-    /// rule.
     pub(crate) fn room_for_messages(&self, used: i64) -> i64 {
-        let usable = self.free().saturating_sub(MIN_FREE_FOR_MESSAGES);
-        (i64::try_from(usable).unwrap_or(i64::MAX) - 2 * used) / 3
+        room_for_messages(&self.directory, used)
     }
 
     pub(crate) fn has_room_for_entries(&self) -> bool {
@@ -83,6 +78,14 @@ impl Space {
     fn free(&self) -> usize {
         free_bytes(&self.directory)
     }
+}
+
+/// How many more bytes of messages a tenant may store, if it already has `used` bytes. At least
+/// twice the tenant's total must remain free on the disk. For example, with 300 MB free, a tenant
+/// without messages may store about 100 MB. The embedded broker's queues have the same rule.
+pub(crate) fn room_for_messages(directory: &Path, used: i64) -> i64 {
+    let usable = free_bytes(directory).saturating_sub(MIN_FREE_FOR_MESSAGES);
+    (i64::try_from(usable).unwrap_or(i64::MAX) - 2 * used) / 3
 }
 
 /// Whether the disk has space that neither the index nor the embedded broker needs.

@@ -1,6 +1,7 @@
 //! Moves the data of a single host from its SQLite files into a shared store. A host does this at
 //! its first start with a shared store. A *mark* is the record that a message was handled.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -12,6 +13,7 @@ use pumphouse_contract::store::{
 use pumphouse_store::Store;
 use pumphouse_store::dead_letters::{Index, StoredLetter, stored_size, tenant_of_job_share};
 use pumphouse_store::pauses::Pauses;
+use pumphouse_store::queues::{QueueName, StoreQueues};
 use pumphouse_store::tenants::TenantRecords;
 use pumphouse_store::tokens::Tokens;
 use pumphouse_store::versions::Versions;
@@ -24,6 +26,7 @@ use crate::error::{describe, failure};
 use crate::keys::binding_states::{SavedState, read_saved};
 use crate::keys::database::{DATABASE_FILE, Database};
 use crate::pauses::{self, PauseFiles};
+use crate::queues::{self, SqliteQueues};
 use crate::tenants::{self, TenantDatabase};
 
 /// The subdirectory to which the files go afterwards. They aren't deleted, in case the operator
@@ -36,12 +39,15 @@ const MAX_BUSY_SECONDS: u32 = 20;
 
 /// The files to move away, in order. The main database comes last: as long as it is in place, the
 /// next start repeats an interrupted move.
-const FILES: [&str; 12] = [
+const FILES: [&str; 15] = [
     pauses::DIRECTORY,
     dead_letters::FILE,
     "dead-letters.db-wal",
     "dead-letters.db-shm",
     "dead-letters.reserve",
+    queues::FILE,
+    "queues.db-wal",
+    "queues.db-shm",
     "tenants.db-shm",
     "tenants.db-wal",
     tenants::FILE,
@@ -109,13 +115,14 @@ const DEAD_LETTERS: Table<StoredLetter> = Table {
 /// One of the stores fails.
 pub async fn move_to(directory: &Path, shared: &Store) -> Result<(), StoreError> {
     let path = directory.join(DATABASE_FILE);
-    if !path.exists() && !directory.join(tenants::FILE).exists() {
+    if ![DATABASE_FILE, tenants::FILE, queues::FILE].iter().any(|it| directory.join(it).exists()) {
         return Ok(());
     }
     tracing::info!(folder = %directory.display(), "moving state to the shared store");
 
     copy_pauses(directory, &*shared.pauses).await?;
     copy_tenants(directory, shared).await?;
+    copy_queues(directory, &*shared.queues).await?;
     let marks = copy_keys(&path, shared).await?;
     let dead_letters =
         copy_index(&directory.join(dead_letters::FILE), &*shared.dead_letters).await?;
@@ -170,6 +177,30 @@ async fn copy_versions(own: &dyn Versions, shared: &dyn Versions) -> Result<(), 
             }
         }
         shared.replace(handler, 0, &history).await?;
+    }
+    Ok(())
+}
+
+/// Copies the queues, even beyond their limit. The messages keep their ids, under which the index
+/// knows them.
+async fn copy_queues(directory: &Path, shared: &dyn StoreQueues) -> Result<(), StoreError> {
+    if !directory.join(queues::FILE).exists() {
+        return Ok(());
+    }
+
+    let own = SqliteQueues::new(Some(directory));
+    for tenant in BTreeSet::from_iter(own.depths().await?.into_iter().map(|it| it.queue.tenant)) {
+        let mut page = own.page(tenant.clone(), 0, MAX_PAGE_ROWS).await?;
+        while let Some(last) = page.last() {
+            for same in page.chunk_by(|a, b| a.subscription == b.subscription) {
+                let Some(first) = same.first() else { continue };
+                let queue =
+                    QueueName { tenant: tenant.clone(), subscription: first.subscription.clone() };
+                let messages = same.iter().map(|it| it.message.clone()).collect();
+                shared.push(queue, messages, i64::MAX).await?;
+            }
+            page = own.page(tenant.clone(), last.position, MAX_PAGE_ROWS).await?;
+        }
     }
     Ok(())
 }

@@ -126,7 +126,6 @@ fn s_7_rejections_and_failures_have_alerts() {
         "pumphouse_dead_letter_oldest_age_seconds",
         "pumphouse_dead_letter_messages_total",
         "pumphouse_dead_letter_publish_failures_total",
-        "pumphouse_discarded_messages_total",
         "pumphouse_subscription_healthy",
         "pumphouse_redrive_messages_total",
         "pumphouse_subscription_paused",

@@ -31,7 +31,7 @@ pub(super) const CASES: &[Case] = &[
         "C-12",
         "",
         discarding,
-        "without a destination, the message is removed, and one warning names its id and the reason"
+        "with `dead_letter = \"discard\"`, the message is removed, and one warning names its id and the reason"
     ),
 ];
 

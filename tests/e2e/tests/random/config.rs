@@ -188,7 +188,13 @@ impl File<'_> {
         let names = Vec::from_iter(features.handlers.iter().map(|it| self.revision.name_of(it)));
         self.add(format!("[subscriptions.orders]\nhandlers = {names:?}"));
         self.add(self.broker.source(Queue::Orders));
-        self.add(format!("dead_letter.{}", self.broker.destination(Queue::DeadLetters)));
+        if features.has_defaults {
+            return;
+        }
+
+        if !features.uses_store_queue {
+            self.add(format!("dead_letter.{}", self.broker.destination(Queue::DeadLetters)));
+        }
         let concurrency = self.add_limit("concurrency", &[MAX_CONCURRENCY, 16, 16, 8, 4, 1]);
         if features.has_batches {
             self.add_limit("batch.size", &[10, 5, 2].map(|size| concurrency.min(size)));
@@ -228,7 +234,9 @@ impl File<'_> {
         self.add(format!("[subscriptions.{}]", source.name()));
         self.add(format!("handler = '{}'", self.revision.name_of(source.handler())));
         self.add(self.broker.source(source));
-        self.add_limit("concurrency", &[8, 4, 2]);
-        self.add("allow_test_messages = true");
+        if !self.plan.features.has_defaults {
+            self.add_limit("concurrency", &[8, 4, 2]);
+            self.add("allow_test_messages = true");
+        }
     }
 }

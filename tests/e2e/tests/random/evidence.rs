@@ -263,9 +263,12 @@ impl Evidence {
     }
 
     fn add_dead_letters(&mut self, run: &Run<'_>) {
-        let mut queued = run.broker.read(Queue::DeadLetters);
-        if run.features.has_invalid_queue {
-            queued.extend(run.broker.read(Queue::Invalid));
+        let mut queued = std::mem::take(&mut self.journal.exported);
+        if !run.features.uses_store_queue {
+            queued.extend(run.broker.read(Queue::DeadLetters));
+            if run.features.has_invalid_queue {
+                queued.extend(run.broker.read(Queue::Invalid));
+            }
         }
         let queued = queued.into_iter().map(|it| (it, false));
         let saved = std::mem::take(&mut self.journal.saved).into_iter().map(|it| (it, true));

@@ -61,6 +61,10 @@ pub(crate) struct Features {
     pub(crate) retry_limit: RetryLimit,
     pub(crate) rejects_faults: bool,
     pub(crate) has_invalid_queue: bool,
+    /// Whether the orders have no `dead_letter`, so that the store keeps their dead letters.
+    pub(crate) uses_store_queue: bool,
+    /// Whether the subscriptions have nothing but a source and handlers.
+    pub(crate) has_defaults: bool,
     /// Whether two subscriptions share a handler.
     pub(crate) has_twin: bool,
     /// Whether handlers run in workers.
@@ -122,7 +126,7 @@ impl Features {
             _ => false,
         };
 
-        Self {
+        let features = Self {
             broker,
             hosts,
             shares_store,
@@ -153,6 +157,25 @@ impl Features {
             has_invalid_queue: random.random_bool(0.25),
             has_twin: random.random_bool(0.25),
             has_workers: random.random_bool(0.8),
+            uses_store_queue: false,
+            has_defaults: false,
+        };
+        // A random draw here would change what each known seed means.
+        if seed % 7 == 3 { features.with_defaults() } else { features }
+    }
+
+    fn with_defaults(self) -> Self {
+        Self {
+            has_defaults: true,
+            uses_store_queue: true,
+            // Otherwise each host would see only its own dead letters.
+            shares_store: self.shares_store || self.hosts > 1,
+            key: DedupKey::None,
+            has_short_ttl: false,
+            retry_limit: RetryLimit::None,
+            rejects_faults: false,
+            has_invalid_queue: false,
+            ..self
         }
     }
 
@@ -231,6 +254,8 @@ impl Features {
             (self.takes_uploads, "uploads"),
             (self.rejects_faults, "rejects-faults"),
             (self.has_invalid_queue, "invalid-queue"),
+            (self.uses_store_queue, "store-queue"),
+            (self.has_defaults, "defaults"),
             (self.has_twin, "twin"),
             (self.has_workers, "isolation"),
         ];

@@ -143,6 +143,8 @@ pub(crate) struct Journal {
     pub(crate) redriven: Vec<Redriven>,
     /// The dead letters in the files of `discard --save`.
     pub(crate) saved: Vec<Stored>,
+    /// The dead letters at the end of a run in which the store keeps them.
+    pub(crate) exported: Vec<Stored>,
     pub(crate) suspicions: Vec<Suspicion>,
     /// Violations that a step has seen, and that leave no other evidence.
     pub(crate) violations: Vec<Violation>,

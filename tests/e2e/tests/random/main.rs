@@ -44,7 +44,7 @@ use run::Run;
 /// The test tries seeds from the given one upwards, until one has all the tags. Adding a random
 /// choice changes what seeds mean, and that search can then take a minute. If so, replace the seed
 /// here with the one that the run prints.
-const FIXED_RUNS: [(u64, &str); 14] = [
+const FIXED_RUNS: [(u64, &str); 15] = [
     (
         14_399,
         "sqs,isolation,hosts=3,shared-store,key=header,database,publishes,deletes,destination-outage,lose-commit-answers",
@@ -92,6 +92,7 @@ const FIXED_RUNS: [(u64, &str); 14] = [
         "embedded,isolation,manual-transactions,publishes,kill,crash-database,lose-commit-answers",
     ),
     (474, "embedded,isolation,batches,database,key=header,publishes,kill,lose-commit-answers"),
+    (0, "embedded,isolation,no-database,no-shared-store,defaults,kill,redrive,discard"),
 ];
 
 const DEFAULT_TAGS: &str = "isolation,hosts=2,publishes,kill,redrive";
@@ -145,6 +146,8 @@ fn fixed_trial(number: usize, first_seed: u64, tags: &'static str) -> Trial {
         let mut plan = find_plans(first_seed, MESSAGES as usize, tags, 1).remove(0);
         // These runs must work without root.
         plan.features.has_short_memory = false;
+        // They cover each broker's own destinations for dead letters.
+        plan.features.uses_store_queue = plan.features.has_defaults;
         run_and_check(&plan)
     })
 }

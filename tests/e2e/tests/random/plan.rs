@@ -12,6 +12,7 @@ use sha2::{Digest, Sha256};
 
 use crate::brokers::BrokerKind;
 use crate::features::Features;
+use crate::journal::Effect;
 use crate::steps::{CHECK_HEALTH, COMMANDS, FAULTS, REHEARSE, RESTART_HOSTS, Step};
 
 const MIN_ROUNDS: usize = 6;
@@ -75,6 +76,7 @@ impl Plan {
         // The events for SNS and Google contain only one message, so they allow no batches.
         let has_batches = random.random_bool(0.7)
             && features.handlers.len() == 1
+            && !features.has_defaults
             && !has_sns_trigger
             && !reads_cloud_event;
         // The proxy can refuse single events only in the protocol of SQS, so runs with such a step
@@ -84,7 +86,14 @@ impl Plan {
             && features.is_on("sqs")
             && features.publishes
             && !refuses_events;
+        // Dead letters in the store are lost with it.
+        let loses_store =
+            rounds.iter().flatten().any(|step| step.effects.contains(&Effect::LosesStore));
+        let has_one_store = features.hosts == 1 || features.shares_store;
+        let uses_store_queue =
+            (random.random_bool(0.3) && has_one_store && !loses_store) || features.has_defaults;
         let features = Features {
+            uses_store_queue,
             publishes_to_topic,
             has_batches,
             has_socket,

@@ -106,6 +106,10 @@ impl<'a> Run<'a> {
         if is_moving && self.features.sources().all(|source| self.wait_for_depth(source, 0)) {
             self.take_step(&steps::FINISH, random);
         }
+        if self.features.uses_store_queue {
+            let exported = steps::export(self);
+            self.journal.lock().exported = exported;
+        }
         // Kill the hosts, because a shutdown would wait for their long polls.
         self.machines.iter().for_each(Machine::kill);
     }

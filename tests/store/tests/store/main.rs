@@ -31,6 +31,7 @@ mod jobs;
 mod locks;
 mod logs;
 mod pauses;
+mod queues;
 mod secrets;
 mod shared;
 mod sign_in_codes;

@@ -12,6 +12,7 @@ use crate::binding_states::{BILLING, DUE, SHIPPING, load, message, save, states}
 use crate::common::{HOUR, Hosts, commit, is_handled, job_lock, key, suspect};
 use crate::dead_letters::{letter, set_state};
 use crate::pauses::paused;
+use crate::queues;
 use crate::tokens::token;
 use crate::versions::{ORDERS, deploy, get, history};
 use crate::{logs, secrets};
@@ -170,4 +171,21 @@ async fn secrets_and_log_lines_move_unless_the_shared_store_has_newer_ones() {
     assert_eq!(secrets::read(b, "acme/newer").await.document, "shared");
     assert_eq!(logs::read(b, "acme/moved", 0).await, [(1, 7), (2, 8)]);
     assert_eq!(logs::read(b, "acme/newer", 0).await, [(1, 9)]);
+}
+
+#[tokio::test]
+async fn the_queues_move_with_their_ids_and_their_order() {
+    let directory = tempfile::tempdir().unwrap();
+    let single = pumphouse_sqlite::open(directory.path()).unwrap();
+    for (id, subscription) in [("1", "orders"), ("2", "mails"), ("3", "orders")] {
+        let (queue, message) = (queues::queue("acme", subscription), queues::message(id, 1, 5));
+        assert!(single.queues.push(queue, vec![message], i64::MAX).await.unwrap());
+    }
+    let before = queues::read(&single, "acme").await;
+    drop(single);
+
+    let hosts = Hosts::on_postgres().await;
+    pumphouse_sqlite::move_to(directory.path(), &hosts.a).await.unwrap();
+    assert_eq!(queues::read(&hosts.b, "acme").await, before);
+    assert!(!directory.path().join("queues.db").exists());
 }

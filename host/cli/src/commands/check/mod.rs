@@ -39,7 +39,6 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
         Some(config) if arguments.connect => Rehearsal::run(config)?,
         _ => Rehearsal::default(),
     };
-    findings.retain(|finding| !rehearsal.disproves(finding));
     if arguments.connect {
         // `--connect` is meant to run with the host's secrets, so a secret that can't be read here
         // would be missing on the host too.

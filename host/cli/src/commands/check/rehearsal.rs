@@ -6,9 +6,8 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use pumphouse_config::{Config, EffectiveSubscription, Secret};
-use pumphouse_contract::{Rule, with_causes};
+use pumphouse_contract::with_causes;
 use pumphouse_reader::units::format_duration;
-use pumphouse_reader::{Code, Diagnostic, join};
 use pumphouse_runtime::{Inspection, Note, NoteKind, check_state_folder, rehearse};
 use serde_json::{Value, json};
 
@@ -67,18 +66,6 @@ impl Rehearsal {
     fn count(&self, kind: NoteKind) -> usize {
         let notes = self.subscriptions.values().flat_map(|it| &it.notes);
         notes.chain(&self.state).filter(|note| note.kind == kind).count()
-    }
-
-    /// Whether a warning about the configuration has turned out to be wrong: it says that rejected
-    /// messages are discarded, but the broker has reported that it moves them to another queue.
-    pub(super) fn disproves(&self, finding: &Diagnostic) -> bool {
-        if finding.code != Code::Rule(Rule::F5) {
-            return false;
-        }
-        self.subscriptions.iter().any(|(name, inspection)| {
-            finding.key == join("subscriptions", name)
-                && inspection.source.as_ref().is_some_and(|it| it.routes_rejections_to.is_some())
-        })
     }
 
     pub(super) fn describe_state(&self) -> impl Iterator<Item = String> {

@@ -198,11 +198,6 @@ impl Diagnostics {
         self.items.iter()
     }
 
-    /// Keeps only the diagnostics for which `keep` returns true.
-    pub fn retain(&mut self, keep: impl FnMut(&Diagnostic) -> bool) {
-        self.items.retain(keep);
-    }
-
     /// Turns the warnings with this code into errors.
     pub fn promote_to_errors(&mut self, code: Code) {
         for item in self.items.iter_mut().filter(|it| it.code == code) {

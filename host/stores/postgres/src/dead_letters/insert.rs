@@ -4,10 +4,12 @@
 
 use std::collections::HashMap;
 
+use pumphouse_contract::Message;
+use pumphouse_contract::ordering_key::is_long;
 use pumphouse_contract::store::KeyLock;
 use pumphouse_store::dead_letters::{StoredLetter, stored_size};
+use pumphouse_store::envelope;
 
-use super::envelope;
 use super::fence::write_if_held;
 use crate::database::{Database, Result};
 use crate::parameter::{Parameter, Scalar, Typed, as_bytes, to_bigint};
@@ -72,7 +74,7 @@ pub(super) async fn insert(
         column(letters, |it| it.entry.fault_offset.map(i64::from)),
         column(letters, |it| it.message.is_some().then(|| it.share())),
         column(letters, |it| it.message.as_ref().map(stored_size)),
-        column(letters, |it| it.message.as_ref().map(envelope::encode)),
+        column(letters, |it| it.message.as_ref().map(encode_envelope)),
         column(letters, |it| it.message.as_ref().map(|message| &*message.body)),
     ];
     let parameters: Vec<Parameter<'_>> = columns.iter().map(|values| &**values as _).collect();
@@ -107,4 +109,9 @@ fn column<'a, T: Scalar + Send + 'a>(
     value: impl Fn(&'a StoredLetter) -> T,
 ) -> Box<dyn Typed + Send + 'a> {
     Box::new(Vec::from_iter(letters.iter().map(value)))
+}
+
+/// The envelope has the ordering key only if the column `ordering_key` has just an abbreviation.
+fn encode_envelope(message: &Message) -> Vec<u8> {
+    envelope::encode(message, message.ordering_key.as_deref().filter(|key| is_long(key)))
 }

@@ -11,7 +11,6 @@
 //!
 //! Triggers in `schema.sql` erase the messages that are no longer needed, and add up each share.
 
-mod envelope;
 mod fence;
 mod insert;
 mod query;

@@ -12,8 +12,8 @@ use pumphouse_store::dead_letters::{
     DeadLetter, Entry, EntryCount, EntryState, Filter, Group, MAX_GROUPS, Query, Stored, cause_in,
     common_cause, is_job_share,
 };
+use pumphouse_store::envelope;
 
-use super::envelope;
 use crate::database::{Database, Result, Row};
 use crate::parameter::{Parameter, all_as_bytes, as_bytes, to_bigint};
 
@@ -241,9 +241,9 @@ fn read_entry(row: &Row<'_>) -> Result<Entry> {
 
 fn read_letter(database: &Database, row: &Row<'_>) -> Result<DeadLetter> {
     let entry = read_entry(row)?;
-    let key = read_optional_text(row, "ordering_key")?;
-    let message = envelope::decode(&read_text(row, "envelope")?, key, row.get("body")?)
+    let mut message = envelope::decode(row.get("envelope")?, row.get("body")?)
         .ok_or_else(|| database.failure(format!("dead letter {} is damaged", entry.id)))?;
+    message.ordering_key = message.ordering_key.or_else(|| entry.ordering_key.clone());
     // `is_own` means that the rejecting host recorded the message, so its metadata can't be forged.
     // The column `share` shows that. It names the quota that the message counts towards, and the
     // messages that jobs read from a destination have separate quotas.

@@ -71,7 +71,7 @@ impl OutcomeMetrics {
             ),
             discarded: scope.counter_vec(
                 "pumphouse_discarded_messages_total",
-                "Rejected messages discarded because no destination is configured",
+                "Rejected messages that the host discarded, or left to their broker",
                 ["reason"],
                 Reason::ALL.map(|reason| [reason.label()]),
             ),

@@ -2,3 +2,4 @@
 
 pub(crate) mod jobs;
 pub(crate) mod redrive;
+pub(crate) mod store_queues;

@@ -397,7 +397,8 @@ fn an_empty_filter_selects_nothing() {
 }
 
 fn d_1_a_redrive_never_leads_to_a_discarded_message() {
-    let env = TestEnv::new(&work("invalid_message = { embedded.queue = \"dead\" }"));
+    let env =
+        TestEnv::new(&work("invalid_message.embedded.queue = 'dead'\ndead_letter = 'discard'"));
     let host = env.start();
     let mut body = reject_until_redriven(&reject());
     body["reason"] = "unacceptable".into();
@@ -405,7 +406,10 @@ fn d_1_a_redrive_never_leads_to_a_discarded_message() {
     host.wait_until(TIMEOUT, "the rejection", || env.peek("dead").len() == 1);
 
     let output = env.dead_letters(&["redrive", "--all", "--via", "source"]);
-    assert!(output.code == 1 && output.stdout.contains("no `dead_letter`"), "{output:?}");
+    assert!(
+        output.code == 1 && output.stdout.contains("another rejection could lose it"),
+        "{output:?}"
+    );
     let tail = |query: &str| get(&format!("{}/v1/deliveries{query}", env.admin())).unwrap().json();
     let cursor = tail("")["next"].clone();
     let output = env.dead_letters(&["redrive", "--all"]);

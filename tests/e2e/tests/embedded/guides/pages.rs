@@ -213,5 +213,5 @@ fn the_guide_repairs_dead_letters() {
     let host = terminal.host();
     host.wait_for_metric("pumphouse_redrive_messages_total", &[("result", "handled")], 42);
     assert_eq!(host.status_of("subscriptions", "billing")["handled"], 42);
-    assert!(env.peek("billing-dead-letter").is_empty());
+    assert_eq!(env.dead_letters(&["export"]).ok().stdout, "");
 }

@@ -61,6 +61,12 @@ pub(super) fn discard(run: &Run<'_>, random: &mut StdRng) {
     run.journal.lock().saved.extend(json_lines(&text).map(|message| to_stored(&message)));
 }
 
+/// Reads the dead letters that are left at the end of a run, from every destination.
+pub(crate) fn export(run: &Run<'_>) -> Vec<Stored> {
+    let output = run.machines[0].command(&["dead-letters", "export"], "").ok();
+    json_lines(&output.stdout).map(|message| to_stored(&message)).collect()
+}
+
 fn run_redrive(run: &Run<'_>, machine: &Machine, arguments: &[&str]) {
     list(run, machine);
     let began = Timestamp::now();

@@ -17,6 +17,7 @@ use std::thread;
 
 use rand::rngs::StdRng;
 
+pub(crate) use self::dead_letters::export;
 use crate::common::{RECOVERY_TIMEOUT, happens_within};
 use crate::features::{DedupKey, Features, RetryLimit};
 use crate::journal::Effect::{
@@ -31,7 +32,7 @@ pub(crate) const FAULTS: &[Step] = &[
     Step::new("replace-machine", 4, faults::replace_machine, &[Interrupts])
         .only_if(|it| has_network(it) && it.shares_store),
     Step::new("lose-disk", 2, faults::replace_machine, &[Interrupts, LosesStore])
-        .only_if(|it| has_network(it) && !it.shares_store && !it.takes_uploads),
+        .only_if(|it| has_network(it) && !it.shares_store && !it.takes_uploads && !it.has_defaults),
     Step::new("freeze", 2, faults::freeze, &[Interrupts]),
     Step::new("long-freeze", 1, faults::long_freeze, &[Interrupts, Isolates])
         .only_if(|it| it.hosts > 1),
@@ -57,7 +58,8 @@ pub(crate) const FAULTS: &[Step] = &[
 ];
 
 pub(crate) const COMMANDS: &[Step] = &[
-    Step::new("test-messages", 2, operating::send_test_messages, &[]),
+    Step::new("test-messages", 2, operating::send_test_messages, &[])
+        .only_if(|it| !it.has_defaults),
     Step::new("erase-tenant", 2, operating::erase_tenant, &[Releases]).alone_if(|_| true),
     Step::new("reset-tenant", 2, workers::reset_tenant, &[FailsWorker])
         .only_if(|it| it.has_workers)
@@ -76,7 +78,7 @@ pub(crate) const COMMANDS: &[Step] = &[
         .only_if(|it| it.key == DedupKey::Header && it.has_short_ttl)
         .alone_if(|_| true),
     Step::new("empty-store", 1, operating::empty_store, &[Interrupts, Isolates, LosesStore])
-        .only_if(|it| it.shares_store)
+        .only_if(|it| it.shares_store && !it.has_defaults)
         .alone_if(|_| true),
     Step::new("redrive", 5, dead_letters::redrive, &[]).alone_if(has_long_job_leases),
     Step::new("correct", 2, dead_letters::correct, &[]).alone_if(has_long_job_leases),
