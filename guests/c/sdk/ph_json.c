@@ -193,14 +193,20 @@ static bool skip_value(reader *r, ph_json *value) {
     return true;
 }
 
+/* Skips a byte order mark, as a subscription's `when` does. */
+static reader start_reading(ph_text text) {
+    size_t mark = text.len >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    return (reader){text.data + mark, text.data + text.len, 0};
+}
+
 bool ph_json_is_object(ph_text text) {
-    reader r = {text.data, text.data + text.len, 0};
+    reader r = start_reading(text);
     ph_json value;
     return skip_value(&r, &value) && value.kind == PH_JSON_OBJECT && r.at == r.end;
 }
 
 bool ph_json_member(ph_text object, const char *name, ph_json *value) {
-    reader r = {object.data, object.data + object.len, 0};
+    reader r = start_reading(object);
     bool found = false;
     skip_space(&r);
     return skip_object(&r, name, value, &found) && found;

@@ -59,7 +59,7 @@ func (m *Message) JSON(value any) error {
 	if isTooDeep(m.Body) {
 		return Unacceptable("the body's JSON is nested too deeply")
 	}
-	if err := json.Unmarshal(m.Body, value); err != nil {
+	if err := unmarshal(m.Body, value); err != nil {
 		if _, isBug := err.(*json.InvalidUnmarshalError); isBug {
 			return Errorf("%w", err)
 		}

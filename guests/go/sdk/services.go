@@ -3,7 +3,6 @@
 package pumphouse
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
@@ -58,7 +57,7 @@ func (r *Response) Header(name string) (string, bool) {
 
 // JSON parses the response's body. Unlike with Message.JSON, returning its error doesn't reject the message.
 func (r *Response) JSON(value any) error {
-	if err := json.Unmarshal(r.Body, value); err != nil {
+	if err := unmarshal(r.Body, value); err != nil {
 		return Errorf("the response with status %d isn't the expected JSON: %w", r.Status, err)
 	}
 	return nil

@@ -14,7 +14,11 @@ export const unresolvedName = ({ text }) => /^Could not resolve "(.*)"$/.exec(te
 /** Returns the folder of a computed import, such as `require("./build/" + name)`, if the error is about one. */
 export const missingFolder = ({ text }) => /^Could not resolve (?:require|import)\("([^*]*)\//.exec(text)?.[1];
 
-export const describe = ({ text, location }) => text + (location ? ` (${location.file}:${location.line})` : "");
+export function describe({ text, location }) {
+  // UTF-16 begins with one of these bytes. Node.js can't read such a file either.
+  if (/^Unexpected "\\xf[ef]"/.test(text)) text = "the file isn't UTF-8; save it as UTF-8";
+  return text + (location ? ` (${location.file}:${location.line})` : "");
+}
 
 /** Describes an error of esbuild. For a missing package it adds advice, which esbuild doesn't give. */
 export function advise(error) {

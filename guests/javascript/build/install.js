@@ -87,7 +87,9 @@ export function installPackages(source, name, description) {
 export function readManifest(folder) {
   const file = path.join(folder, "package.json");
   try {
-    return fs.existsSync(file) ? JSON.parse(fs.readFileSync(file, "utf8")) : {};
+    // Like npm, this skips a byte order mark, and refuses UTF-16.
+    const decoder = new TextDecoder("utf-8", { fatal: true });
+    return fs.existsSync(file) ? JSON.parse(decoder.decode(fs.readFileSync(file))) : {};
   } catch (error) {
     throw new BuildError(`can't read ${file}: ${error.message}`);
   }

@@ -1,5 +1,5 @@
 // The argument of `handle(message)`. pumphouse.d.ts documents it.
-import { decode } from "../platform/web/text.js";
+import { decode, parseJson } from "../platform/web/text.js";
 import { Unacceptable } from "./pumphouse.js";
 
 // The deepest nesting of JSON that we parse. JSON.parse recurses without a limit, and a stack overflow ends the
@@ -37,10 +37,10 @@ export class Message {
       throw new Unacceptable(`the body is nested more than ${MAX_DEPTH} levels deep`);
     }
     try {
-      return JSON.parse(text);
+      return parseJson(text);
     } catch (error) {
       // Only a syntax error rejects the message. Other errors, such as a lack of memory, aren't the message's fault.
-      throw error instanceof SyntaxError ? new Unacceptable(`the body isn't JSON: ${error.message}`) : error;
+      throw error instanceof SyntaxError ? new Unacceptable(error.message) : error;
     }
   }
 }

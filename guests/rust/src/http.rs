@@ -153,7 +153,7 @@ impl Response {
     #[cfg(feature = "json")]
     #[track_caller]
     pub fn json<'a, T: serde::Deserialize<'a>>(&'a self) -> Result<T, Failure> {
-        let value = serde_json::from_slice(&self.body);
+        let value = crate::json::parse(&self.body);
         Ok(value.map_err(|error| format!("the response isn't the expected JSON: {error}"))?)
     }
 }

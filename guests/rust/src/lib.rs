@@ -39,6 +39,8 @@
 pub mod batch;
 pub mod config;
 pub mod http;
+#[cfg(feature = "json")]
+mod json;
 pub mod log;
 mod message;
 mod outcome;

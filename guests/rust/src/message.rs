@@ -60,7 +60,7 @@ impl Message {
     /// invalid.
     #[cfg(feature = "json")]
     pub fn json<'a, T: serde::Deserialize<'a>>(&'a self) -> Result<T, Failure> {
-        serde_json::from_slice(&self.body).map_err(|error| {
+        crate::json::parse(&self.body).map_err(|error| {
             Failure::unacceptable(format_args!("the body isn't the expected JSON: {error}"))
         })
     }
@@ -189,5 +189,13 @@ mod tests {
             let failure = Message::test(body).json::<Vec<u8>>().unwrap_err();
             assert!(matches!(failure, Failure::Reject { reason: Reason::Unacceptable, .. }));
         }
+    }
+
+    #[cfg(feature = "json")]
+    #[test]
+    fn an_error_says_what_was_expected_and_where_but_not_what_was_found() {
+        let failure = Message::test(r#"["Passw0rd"]"#).json::<Vec<u8>>().unwrap_err();
+        let text = format!("{failure:?}");
+        assert!(text.contains("JSON: invalid type, expected u8 at line 1 column 11"), "{text}");
     }
 }

@@ -3,12 +3,12 @@
 //! Reads the file as plain TOML, and doesn't validate it as a configuration. Validation could fail
 //! on a broker that this program was compiled without.
 
-use std::fs;
 use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use pumphouse_contract::text;
 
 use crate::file::{NEW_FILE_MODE, replace};
 
@@ -45,7 +45,7 @@ pub fn save_entry(path: &Path, entry: &str) -> Result<()> {
 }
 
 fn read_text(path: &Path) -> Result<String> {
-    match fs::read_to_string(path) {
+    match text::read_file(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(String::new()),
         result => Ok(result?),
     }
@@ -68,6 +68,8 @@ fn parse(text: &str) -> Result<Option<String>> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use ignore::Walk;
+use pumphouse_contract::text;
 use toml_span::Value;
 
 /// Looks for host configurations among `files`. Returns the canonical paths of those
@@ -27,13 +28,20 @@ pub(crate) fn find(files: Walk) -> Result<HashSet<PathBuf>> {
 fn list_host_paths(file: &Path) -> Result<Vec<PathBuf>> {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     let has_host_name = name.starts_with("pumphouse");
-    let text = fs::read(file).with_context(|| format!("can't read {}", file.display()))?;
-    let text = String::from_utf8_lossy(&text);
+    let bytes = fs::read(file).with_context(|| format!("can't read {}", file.display()))?;
+    let unreadable = || format!("can't read {}, which may name secrets", file.display());
+
+    // Other programs' files needn't be valid. But if this one looks like a host's, it must be.
+    let text = match text::read(&*bytes) {
+        Err(error) if has_host_name || String::from_utf8_lossy(&bytes).contains("tenants.") => {
+            return Err(error).with_context(unreadable);
+        }
+        result => result.unwrap_or_default(),
+    };
     let configuration = match toml_span::parse(&text) {
         Ok(toml) if has_host_name || has_handlers(&toml) => toml,
         Err(error) if has_host_name || text.contains("tenants.") => {
-            let problem = format!("can't read {}, which may name secrets", file.display());
-            return Err(error).context(problem);
+            return Err(error).with_context(unreadable);
         }
         Ok(_) | Err(_) => return Ok(Vec::new()),
     };

@@ -7,6 +7,7 @@ use anyhow::{Context, Result, bail, ensure};
 use ignore::{DirEntry, WalkBuilder};
 
 use crate::host_files;
+use crate::private_files::{check_gitignore, is_private};
 
 /// The folder for a project's test cases, which the build leaves out of the component. The name has
 /// a hyphen so that it can't be the name of one of the project's Python packages, which would be
@@ -137,8 +138,9 @@ impl Project {
 
     /// Lists the files that the project's authors wrote, relative to its folder.
     ///
-    /// Leaves out what often holds secrets: hidden files, those that Git ignores, and those that a
-    /// host's configuration names. Doesn't follow links, which could lead to such files.
+    /// Leaves out what often holds secrets: hidden files, those that Git ignores, those that a
+    /// host's configuration names, and saved dead letters. Doesn't follow links, which could lead to
+    /// such files.
     pub(crate) fn own_files(&self) -> Result<Vec<PathBuf>> {
         let mut walk = walk(&self.folder);
 
@@ -152,7 +154,10 @@ impl Project {
         let mut files = Vec::new();
         for entry in walk.build() {
             let entry = entry?;
-            if entry.file_type().is_some_and(|kind| kind.is_file()) {
+            let Some(kind) = entry.file_type() else { continue };
+            if kind.is_dir() {
+                check_gitignore(entry.path())?;
+            } else if kind.is_file() && !is_private(entry.path()) {
                 files.push(entry.path().strip_prefix(&self.folder)?.to_owned());
             }
         }
@@ -273,6 +278,7 @@ mod tests {
             "google.json",
             "state/admin.token",
             "deploy/token",
+            "deploy/secrets-key",
             "deploy/state/admin.token",
             "orders.wasm",
             "test-cases/order.toml",
@@ -285,7 +291,13 @@ mod tests {
         write(project.join(".gitignore"), "local.json\n!.env");
         let configuration = "host.admin.token = { file = './secrets/token' }\n\
                              pubsub.credentials_file = 'google.json'";
-        write(project.join("pumphouse.toml"), configuration);
+        // In UTF-16, as PowerShell saves them.
+        let dead_letter = r#"{"id":"1","dead_letter_id":"7d59","source":"a","delivery_count":0}"#;
+        for (name, text) in [("pumphouse.toml", configuration), ("exported.txt", dead_letter)] {
+            let text = format!("\u{feff}{text}");
+            let bytes = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+            fs::write(project.join(name), bytes).unwrap();
+        }
         write(
             project.join("deploy/prod.toml"),
             "tenants.a.handlers.b = { component = 'b.wasm', grants.secrets.c.file = 'token' }",

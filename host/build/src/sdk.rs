@@ -5,6 +5,7 @@ use std::{fs, io};
 
 use anyhow::{Context, Result, ensure};
 use ignore::WalkBuilder;
+use pumphouse_contract::text;
 
 use crate::file::{NEW_FILE_MODE, replace};
 use crate::guests::{C_SDK, Files, GO_SDK, PYTHON_SDK, RUST_SDK};
@@ -131,7 +132,7 @@ pub fn write_sdk(project: &Path) -> Result<Option<SdkCopy>> {
 /// Returns the path of the project's module. This needs no Go, so `pumphouse new` works without it.
 fn read_go_module(project: &Project) -> Result<String> {
     let file = project.source_folder().join("go.mod");
-    let text = fs::read_to_string(&file).with_context(|| {
+    let text = text::read_file(&file).with_context(|| {
         format!("can't read {}; create it with `go mod init NAME`", file.display())
     })?;
 

@@ -6,7 +6,7 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use pumphouse_broker_common::Brokers;
-use pumphouse_contract::{Severity, TextError};
+use pumphouse_contract::{Severity, TextError, text};
 use pumphouse_reader::{Code, Diagnostics, Problem, Report, join, read_document};
 use pumphouse_reader::{Secret, SecretError};
 
@@ -225,10 +225,13 @@ fn read_text(path: &Path) -> Result<String, Diagnostics> {
     let bytes = read_bytes(path).map_err(|error| {
         fail(&format!("the configuration {} can't be read: {error}", path.display()), "", 0)
     })?;
-    String::from_utf8(bytes).map_err(|error| {
-        let text = String::from_utf8_lossy(error.as_bytes());
-        fail("invalid UTF-8", &text, error.utf8_error().valid_up_to())
-    })
+
+    // After an error, `text` has everything before the invalid byte.
+    let mut text = String::new();
+    match text::decode(&*bytes).read_to_string(&mut text) {
+        Ok(_) => Ok(text),
+        Err(error) => Err(fail(&error.to_string(), &text, text.len())),
+    }
 }
 
 fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {

@@ -73,6 +73,7 @@ pub mod routing;
 pub mod settings;
 pub mod store;
 pub mod tcp_rule;
+pub mod text;
 pub mod time;
 pub mod trace;
 pub mod usage;

@@ -1,7 +1,10 @@
-//! The system's certificate authorities (*roots*), for the host's TLS clients.
+//! The system's certificate authorities (*roots*), for the host's TLS clients. [`pem`] reads the
+//! certificates and keys that users name.
 //!
-//! The certificates are in hundreds of files, which take about ten milliseconds to read. So the
-//! first client that needs them reads them, and later clients share the result.
+//! The roots are in hundreds of files, which take about ten milliseconds to read. So the first
+//! client that needs them reads them, and later clients share the result.
+
+pub mod pem;
 
 use parking_lot::Mutex;
 use rustls::RootCertStore;

@@ -32,6 +32,18 @@ export function encode(text) {
   return concat(parts);
 }
 
+/** Parses a body. Skips a byte order mark. Unlike that of `JSON.parse`, its SyntaxError doesn't quote the text. */
+export function parseJson(text) {
+  try {
+    return JSON.parse(text[0] === "\ufeff" ? text.slice(1) : text);
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    const place = / \(line \d+ column \d+\)$/.exec(error.message)?.[0] ?? "";
+    // eslint-disable-next-line preserve-caught-error -- a cause would be logged too
+    throw new SyntaxError(`the body isn't JSON${place}`);
+  }
+}
+
 /** Decodes UTF-8. Invalid bytes become U+FFFD. With `isStrict`, they make the result null instead. */
 export function decode(bytes, isStrict = false) {
   if (snapshot.isBuilding) return decodeWithoutHost(bytes);

@@ -119,7 +119,8 @@ class Message:
         if len(self.body) > _MAX_DEPTH and _is_too_deep(self.body):
             raise Unacceptable("the body's JSON is nested too deeply")
         try:
-            return _DECODER.decode(self.text())
+            # Skip a byte order mark, as a subscription's `when` does.
+            return _DECODER.decode(self.text().removeprefix("\ufeff"))
         except ValueError as error:
             raise Unacceptable(f"the body isn't JSON: {error}") from error
 
@@ -135,7 +136,7 @@ def answer(handle: Callable, message: Message) -> Outcome:
             return outcome
         if asyncio.iscoroutine(outcome):
             return answer(lambda _: asyncio.run(outcome), message)
-        raise TypeError(f"handle() must return Ack(), Defer() or Reject(), not {outcome!r}")
+        raise TypeError(f"handle() must return Ack(), Defer() or Reject(), not {type(outcome).__name__}")
     except Unacceptable as error:
         return Reject(str(error), "unacceptable")
     except DeliveryError as error:

@@ -63,7 +63,7 @@ impl<T: FromStr<Err: Display>> FromSql for Text<T> {
 #[cfg(feature = "json")]
 impl<T: serde::de::DeserializeOwned> FromSql for super::Json<T> {
     fn from_sql(text: &str) -> Result<Self, String> {
-        serde_json::from_str(text).map(Self).map_err(|error| error.to_string())
+        crate::json::parse(text.as_bytes()).map(Self)
     }
 }
 

@@ -41,7 +41,7 @@ pub struct ValueList {
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ValueRequest {
-    /// At most 8 KiB, without zero bytes. A secret has at least 8 bytes.
+    /// At most 8 KiB, without zero bytes. A secret has at least 4 bytes.
     pub value: String,
 }
 

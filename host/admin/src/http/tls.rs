@@ -6,10 +6,10 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::RwLock;
+use pumphouse_contract::TextError;
+use pumphouse_roots::pem::{read_certificates, read_private_key};
 use rustls::ServerConfig;
 use rustls::crypto::CryptoProvider;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -99,21 +99,12 @@ impl ResolvesServerCert for Current {
 
 fn read(cert_file: &Path, key_file: &Path) -> Result<Arc<CertifiedKey>, TlsError> {
     let (cert_name, key_name) = (cert_file.display(), key_file.display());
-    let chain: Vec<_> = CertificateDer::pem_slice_iter(&read_file(cert_file)?).flatten().collect();
-    if chain.is_empty() {
-        return Err(TlsError(format!("{cert_name} has no certificate in PEM format")));
-    }
-
-    let key = PrivateKeyDer::from_pem_slice(&read_file(key_file)?).map_err(|_| {
-        TlsError(format!("{key_name} has no unencrypted private key in PEM format"))
-    })?;
+    let unreadable = |error: TextError| TlsError(error.to_string());
+    let chain = read_certificates(cert_file).map_err(unreadable)?;
+    let key = read_private_key(key_file).map_err(unreadable)?;
     CertifiedKey::from_der(chain, key, &crypto_provider()).map(Arc::new).map_err(|error| {
         TlsError(format!("{key_name} isn't a usable key for the certificate {cert_name}: {error}"))
     })
-}
-
-fn read_file(path: &Path) -> Result<Vec<u8>, TlsError> {
-    std::fs::read(path).map_err(|error| TlsError(format!("can't read {}: {error}", path.display())))
 }
 
 /// Reads the files periodically, and replaces the certificate if they have changed. Keeps the old

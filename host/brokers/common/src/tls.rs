@@ -4,8 +4,8 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use pumphouse_contract::{TextError, text_error};
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use pumphouse_roots::pem::{read_certificates, read_private_key};
+use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -42,7 +42,7 @@ impl Connector {
 pub fn connector(tls: &Tls) -> Result<Connector, TextError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(match &tls.ca_file {
-        Some(path) => read_certificates(path)?,
+        Some(path) => read_certificates(path.as_ref())?,
         None => pumphouse_roots::system_roots(),
     });
 
@@ -56,22 +56,11 @@ pub fn connector(tls: &Tls) -> Result<Connector, TextError> {
     let config = match tls.cert_file.as_ref().zip(tls.key_file.as_ref()) {
         None => builder.with_no_client_auth(),
         Some((cert_file, key_file)) => {
-            let key = PrivateKeyDer::from_pem_file(key_file)
-                .map_err(|error| text_error!("can't read a key from {key_file}: {error}"))?;
+            let key = read_private_key(key_file.as_ref())?;
             builder
-                .with_client_auth_cert(read_certificates(cert_file)?, key)
+                .with_client_auth_cert(read_certificates(cert_file.as_ref())?, key)
                 .map_err(|error| text_error!("can't use {key_file} with {cert_file}: {error}"))?
         }
     };
     Ok(Connector(Arc::new(config).into()))
-}
-
-fn read_certificates(path: &str) -> Result<Vec<CertificateDer<'static>>, TextError> {
-    match CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
-        Ok(certificates) if certificates.is_empty() => {
-            Err(text_error!("{path} has no certificate"))
-        }
-        Ok(certificates) => Ok(certificates),
-        Err(error) => Err(text_error!("can't read certificates from {path}: {error}")),
-    }
 }

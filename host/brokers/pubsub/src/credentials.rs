@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use google_cloud_auth::credentials::{
     Builder, CacheableResource, Credentials, CredentialsProvider, anonymous, external_account,
-    impersonated, service_account, user_account,
+    external_account_authorized_user, impersonated, service_account, user_account,
 };
 use google_cloud_gax::error::CredentialsError;
 use pumphouse_broker_common::environment::{WatchedFiles, variable};
-use pumphouse_contract::{TextError, text_error, with_causes};
+use pumphouse_contract::{TextError, text, text_error, with_causes};
 use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -24,6 +24,8 @@ pub(crate) const KEY_FILE: &str = "GOOGLE_APPLICATION_CREDENTIALS";
 /// The variable that moves the configuration folder of `gcloud`. Google's library for Rust ignores
 /// it, so we read it ourselves.
 const GCLOUD_FOLDER: &str = "CLOUDSDK_CONFIG";
+/// The project that pays for requests, instead of the one in the credentials.
+const QUOTA_PROJECT: &str = "GOOGLE_CLOUD_QUOTA_PROJECT";
 /// Where `gcloud auth application-default login` saves the credentials, in its folder.
 const USER_FILE: &str = "application_default_credentials.json";
 
@@ -62,15 +64,16 @@ pub(crate) fn default_file() -> Option<PathBuf> {
 }
 
 fn load(configured_file: Option<&Path>) -> Result<Credentials, TextError> {
-    if let Some(path) = configured_file {
-        let text = std::fs::read_to_string(path).map_err(describe);
+    // Google's library would read the variable's file too, but only as plain UTF-8.
+    let named = configured_file.map(Path::to_owned).or_else(|| variable(KEY_FILE).map(Into::into));
+    if let Some(path) = named {
+        let text = text::read_file(&path).map_err(describe);
         let credentials = text.and_then(|text| from_json(&text));
         return credentials.map_err(|problem| text_error!("{}: {problem}", path.display()));
     }
 
-    if variable(KEY_FILE).is_none()
-        && variable(GCLOUD_FOLDER).is_some()
-        && let Some(Ok(text)) = default_file().map(std::fs::read_to_string)
+    if variable(GCLOUD_FOLDER).is_some()
+        && let Some(Ok(text)) = default_file().map(text::read_file)
     {
         return from_json(&text);
     }
@@ -143,16 +146,26 @@ impl fmt::Debug for RotatingCredentials {
 fn from_json(text: &str) -> Result<Credentials, TextError> {
     let json: Value = serde_json::from_str(text).map_err(|_| "not valid JSON")?;
     let kind = json.get("type").and_then(Value::as_str).unwrap_or_default().to_owned();
+    // The builders have the same methods, but no common trait.
+    macro_rules! build {
+        ($kind:ident) => {{
+            let mut builder = $kind::Builder::new(json);
+            if let Some(project) = variable(QUOTA_PROJECT) {
+                builder = builder.with_quota_project_id(project);
+            }
+            builder.build().map_err(describe)
+        }};
+    }
+
     match kind.as_str() {
-        "service_account" => service_account::Builder::new(json).build().map_err(describe),
-        "authorized_user" => user_account::Builder::new(json).build().map_err(describe),
-        "external_account" => external_account::Builder::new(json).build().map_err(describe),
-        "impersonated_service_account" => {
-            impersonated::Builder::new(json).build().map_err(describe)
-        }
+        "service_account" => build!(service_account),
+        "authorized_user" => build!(user_account),
+        "external_account" => build!(external_account),
+        "external_account_authorized_user" => build!(external_account_authorized_user),
+        "impersonated_service_account" => build!(impersonated),
         other => Err(text_error!(
-            "unknown type {other:?}; expected service_account, authorized_user, external_account or \
-             impersonated_service_account"
+            "unknown type {other:?}; expected service_account, authorized_user, external_account, \
+             external_account_authorized_user or impersonated_service_account"
         )),
     }
 }

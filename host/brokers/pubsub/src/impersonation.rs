@@ -14,7 +14,7 @@ use pumphouse_contract::ports::GoogleTokenError::{Denied, Invalid, Unavailable};
 use pumphouse_contract::ports::{
     BoxFuture, GoogleIam, GoogleToken, GoogleTokenError, GoogleTokenKind, project_of_account,
 };
-use pumphouse_contract::{TextError, Timestamp, text_error, with_causes};
+use pumphouse_contract::{TextError, Timestamp, text, text_error, with_causes};
 use reqwest::Client;
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
@@ -95,11 +95,11 @@ async fn connect() -> Result<IamConnection, TextError> {
 impl IamConnection {
     async fn is_own_account(&self, account: &str) -> Result<bool, GoogleTokenError> {
         if let Some(path) = credentials::default_file()
-            && let Ok(text) = tokio::fs::read_to_string(path).await
+            && let Ok(bytes) = tokio::fs::read(path).await
         {
             // If the file is invalid, the host keeps using its old credentials. We can't tell which
             // account those belong to, so refuse.
-            let file: Value = serde_json::from_str(&text)
+            let file: Value = serde_json::from_reader(text::decode(&*bytes))
                 .map_err(|_| Denied("the host's credentials file is not valid JSON".into()))?;
             return Ok(names_account(&file, account));
         }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use pumphouse_broker_common::environment::variable;
+use pumphouse_contract::text;
 use reqwest::{Client, StatusCode};
 use serde_json::Value;
 
@@ -51,8 +52,8 @@ fn from_json(text: &str) -> Option<String> {
 /// Reads the configured file, or the one that Google's tools would use.
 async fn from_credentials_file(settings: &PubsubSettings) -> Option<String> {
     let path = settings.credentials_file.clone().or_else(credentials::default_file)?;
-    let text = tokio::fs::read_to_string(path).await.ok()?;
-    from_json(&text)
+    let bytes = tokio::fs::read(path).await.ok()?;
+    from_json(&text::read(&*bytes).ok()?)
 }
 
 async fn from_metadata_server() -> Option<String> {

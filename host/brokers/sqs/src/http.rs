@@ -11,10 +11,9 @@ use aws_types::os_shim_internal::{Env, Fs};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use pumphouse_broker_common::environment::variable;
-use pumphouse_contract::TextError;
+use pumphouse_roots::pem::read_certificates;
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
 
 use crate::SqsError;
 
@@ -45,18 +44,20 @@ pub(crate) async fn load_trust_store(profile: Option<String>) -> Result<TrustSto
         Some(path) => Some(path),
         None => bundle_in_profile(profile).await,
     };
-    let Some(path) = path else { return Ok(system_trust_store()) };
+    let Some(path) = path else { return Ok(to_trust_store(&pumphouse_roots::system_roots())) };
 
     let invalid = |problem| SqsError::CaBundle { path: path.clone(), problem };
-    let pem = tokio::fs::read(&path).await.map_err(|error| invalid(error.to_string()))?;
-    check_certificates(&pem).map_err(|error| invalid(error.to_string()))?;
-    Ok(TrustStore::empty().with_pem_certificate(pem))
+    let roots = read_certificates(path.as_ref()).map_err(|error| invalid(error.to_string()))?;
+    for root in &roots {
+        RootCertStore::empty().add(root.clone()).map_err(|error| invalid(error.to_string()))?;
+    }
+    Ok(to_trust_store(&roots))
 }
 
-/// The system's root certificates. We pass the ones that the host has already loaded, so that the
-/// SDK doesn't read the files again. The SDK accepts them only as PEM.
-fn system_trust_store() -> TrustStore {
-    pumphouse_roots::system_roots().iter().fold(TrustStore::empty(), |store, root| {
+/// We pass the certificates that the host has already loaded, so that the SDK doesn't read the files
+/// again. The SDK accepts them only as PEM.
+fn to_trust_store(roots: &[CertificateDer<'_>]) -> TrustStore {
+    roots.iter().fold(TrustStore::empty(), |store, root| {
         let content = BASE64.encode(root);
         store.with_pem_certificate(format!(
             "-----BEGIN CERTIFICATE-----\n{content}\n-----END CERTIFICATE-----\n"
@@ -68,16 +69,4 @@ async fn bundle_in_profile(profile: Option<String>) -> Option<String> {
     let (fs, env, files) = (Fs::real(), Env::real(), Default::default());
     let profiles = aws_config::profile::load(&fs, &env, &files, profile.map(Into::into)).await;
     profiles.ok()?.get("ca_bundle").map(str::to_owned)
-}
-
-fn check_certificates(pem: &[u8]) -> Result<(), TextError> {
-    let mut roots = RootCertStore::empty();
-    for certificate in CertificateDer::pem_slice_iter(pem) {
-        let certificate = certificate.map_err(TextError::new)?;
-        roots.add(certificate).map_err(TextError::new)?;
-    }
-    if roots.is_empty() {
-        return Err("it contains no certificate in PEM format".into());
-    }
-    Ok(())
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use pumphouse_admin::{JsonMessage, MessageId, Published};
 use pumphouse_config::{Config, Endpoint, SourceConfig};
 use pumphouse_contract::copy::reserved_names;
-use pumphouse_contract::{Message, is_content_type};
+use pumphouse_contract::{Message, is_content_type, text};
 use pumphouse_runtime::Connections;
 
 use crate::args::{HostOptions, Publish};
@@ -25,16 +25,11 @@ pub(crate) fn publish(arguments: &Publish) -> Result<Exit> {
     let mut target = arguments.subscription.clone();
     let mut published = 0u64;
     for message in messages {
-        let mut message = with_options(message?, arguments)?;
+        let message = message.map_err(|error| with_progress(error, published))?;
+        let mut message = with_options(message, arguments)?;
         for _ in 0..arguments.count {
             let Published { id, source, label } =
-                publisher.publish(&message).map_err(|error| match published {
-                    0 => error,
-                    _ => error.context(format!(
-                        "publishing failed after {}",
-                        count(published, "message")
-                    )),
-                })?;
+                publisher.publish(&message).map_err(|error| with_progress(error, published))?;
             (message.id, target) = (id, label);
             published += 1;
             if arguments.json {
@@ -47,6 +42,13 @@ pub(crate) fn publish(arguments: &Publish) -> Result<Exit> {
         print(format!("published {} to {target}", count(published, "message")));
     }
     Ok(Exit::Done)
+}
+
+fn with_progress(error: anyhow::Error, published: u64) -> anyhow::Error {
+    match published {
+        0 => error,
+        _ => error.context(format!("publishing failed after {}", count(published, "message"))),
+    }
 }
 
 fn find_source<'a>(config: &'a Config, name: &str) -> Result<&'a SourceConfig> {
@@ -95,7 +97,7 @@ fn with_options(mut message: Message, arguments: &Publish) -> Result<Message> {
 fn input(arguments: &Publish) -> Result<Box<dyn Iterator<Item = Result<Message>>>> {
     let with_body = |body: Vec<u8>| Message { body: Bytes::from(body), ..Message::default() };
     if arguments.lines {
-        let lines = lines(std::io::stdin().lock());
+        let lines = lines(std::io::stdin().lock()).map(|line| line.map(String::into_bytes));
         return Ok(Box::new(
             lines.map(move |line| line.map(with_body).context("can't read standard input")),
         ));
@@ -114,16 +116,11 @@ fn input(arguments: &Publish) -> Result<Box<dyn Iterator<Item = Result<Message>>
     Ok(Box::new(std::iter::once(Ok(with_body(body)))))
 }
 
-/// The lines that aren't blank, without `\n` or `\r\n`. They needn't be UTF-8.
-pub(super) fn lines(input: impl BufRead) -> impl Iterator<Item = io::Result<Vec<u8>>> {
-    input.split(b'\n').filter_map(|line| match line {
-        Ok(line) if line.trim_ascii().is_empty() => None,
-        Ok(mut line) => {
-            line.pop_if(|last| *last == b'\r');
-            Some(Ok(line))
-        }
-        Err(error) => Some(Err(error)),
-    })
+/// The lines that aren't blank, without `\n` or `\r\n`.
+pub(super) fn lines(input: impl BufRead) -> impl Iterator<Item = io::Result<String>> {
+    text::decode(input)
+        .lines()
+        .filter(|line| !line.as_ref().is_ok_and(|it| it.trim_ascii().is_empty()))
 }
 
 enum Publisher {
@@ -208,8 +205,8 @@ mod tests {
 
     #[test]
     fn lines_lose_their_line_breaks_and_blank_ones_are_skipped() {
-        let input = &b"a\r\n\r\nb\r\n\n \t\n c\r\xff "[..];
+        let input = &b"a\r\n\r\nb\r\n\n \t\n c\rd "[..];
         let bodies: Vec<_> = lines(input).map(Result::unwrap).collect();
-        assert_eq!(bodies, [&b"a"[..], b"b", b" c\r\xff "]);
+        assert_eq!(bodies, ["a", "b", " c\rd "]);
     }
 }

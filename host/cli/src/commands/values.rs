@@ -5,6 +5,7 @@ use std::io::{IsTerminal, stdin};
 use anyhow::{Context, Result, ensure};
 use console::Term;
 use pumphouse_admin::{ValueInfo, ValueKind, ValueList, ValueRequest};
+use pumphouse_contract::text;
 use pumphouse_telemetry::Escaped;
 use ureq::http::Method;
 
@@ -48,8 +49,8 @@ pub(crate) fn secrets(Secrets { action, handler }: &Secrets) -> Result<Exit> {
 
 fn read_secret(name: &str) -> Result<String> {
     if !stdin().is_terminal() {
-        let text = String::from_utf8(read("-".as_ref())?).ok();
-        let text = text.context("the value isn't UTF-8; encode it, for example with base64")?;
+        let text = text::read(&*read("-".as_ref())?)
+            .context("the value isn't text; encode a binary value, for example with base64")?;
         return Ok(text.trim_end_matches(['\r', '\n']).to_owned());
     }
 

@@ -16,6 +16,8 @@ use pumphouse_contract::{Count, Message, Timestamp};
 use pumphouse_embedded::{Limits, message_size};
 use serde_json::{Deserializer, Value, from_slice};
 
+use crate::input::{name_of, read_text};
+
 /// A message from a file.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct SavedMessage {
@@ -82,9 +84,8 @@ impl SavedMessage {
 
 /// Reads at least one message from a file, or from standard input for `-`.
 pub(crate) fn read(path: &Path) -> Result<Vec<SavedMessage>> {
-    let name =
-        if path.as_os_str() == "-" { "standard input".into() } else { path.to_string_lossy() };
-    let messages = parse(&crate::input::read(path)?).with_context(|| {
+    let name = name_of(path);
+    let messages = parse(read_text(path)?.as_bytes()).with_context(|| {
         format!(
             r#"{name} isn't a message such as {{"body": "text"}} (for a body alone, use --body)"#
         )

@@ -166,7 +166,7 @@ fn load_config(path: &Path) -> Result<Config, InvalidConfig> {
 
 /// Whether the file has nothing but `[build]`, like the file that `build --entry` creates.
 fn has_only_build_settings(path: &Path) -> bool {
-    let text = std::fs::read_to_string(path).unwrap_or_default();
+    let text = pumphouse_contract::text::read_file(path).unwrap_or_default();
     let Ok(toml) = toml_span::parse(&text) else { return false };
     toml.has_key("build") && toml.as_table().is_some_and(|table| table.len() == 1)
 }

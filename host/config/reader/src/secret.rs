@@ -3,6 +3,7 @@
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use pumphouse_contract::text;
 use toml_span::Value;
 
 use crate::diagnostics::{Code, Problem};
@@ -30,7 +31,7 @@ pub enum SecretError {
     /// The environment variable isn't set, is empty or isn't UTF-8.
     #[error("environment variable {0} is not set")]
     Env(String),
-    /// The file can't be read.
+    /// The file can't be read, or isn't text.
     #[error("secret file {path} can't be read")]
     File {
         /// The path of the file.
@@ -38,7 +39,7 @@ pub enum SecretError {
         /// The cause.
         source: std::io::Error,
     },
-    /// The file is empty, too long or not UTF-8.
+    /// The file is empty or too long.
     #[error("secret file {0} must contain a text of 1 byte to 64 KiB")]
     Content(PathBuf),
     /// The secret is used as a token, and isn't a valid one.
@@ -63,8 +64,10 @@ impl Secret {
     /// The variable or the file doesn't exist, or doesn't contain a valid secret.
     pub fn resolve(&self) -> Result<String, SecretError> {
         match self {
+            // A variable that was filled from a file has that file's byte order mark.
             Self::Env(name) => std::env::var(name)
                 .ok()
+                .and_then(|value| text::read(value.as_bytes()).ok())
                 .filter(|value| !value.is_empty())
                 .ok_or_else(|| SecretError::Env(name.clone())),
             Self::File(path) => read_secret(path),
@@ -117,11 +120,13 @@ fn read_secret(path: &Path) -> Result<String, SecretError> {
     let mut bytes = Vec::new();
     file.take(MAX_SECRET_BYTES + 1).read_to_end(&mut bytes).map_err(to_error)?;
 
-    let text = str::from_utf8(&bytes).unwrap_or_default().trim_end_matches(['\r', '\n']);
-    if text.is_empty() || bytes.len() as u64 > MAX_SECRET_BYTES {
+    if bytes.len() as u64 > MAX_SECRET_BYTES {
         return Err(SecretError::Content(path.to_owned()));
     }
-    Ok(text.to_owned())
+    match text::read(&*bytes).map_err(to_error)?.trim_end_matches(['\r', '\n']) {
+        "" => Err(SecretError::Content(path.to_owned())),
+        text => Ok(text.to_owned()),
+    }
 }
 
 /// A setting that may be a secret.

@@ -42,8 +42,10 @@ fn c_7_a_reader_of_a_rejection_destination_reads_copies() {
 fn a_secret_is_read_from_its_file_or_variable() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("key");
-    std::fs::write(&path, "s3cr3t\n").expect("a file");
-    assert_eq!(Secret::File(path.clone()).resolve().expect("a secret"), "s3cr3t");
+    for saved in [&b"s3c\n"[..], b"\xef\xbb\xbfs3c\r\n", b"\xff\xfes\x003\0c\0\r\0\n\0"] {
+        std::fs::write(&path, saved).expect("a file");
+        assert_eq!(Secret::File(path.clone()).resolve().expect("a secret"), "s3c");
+    }
     std::fs::write(&path, "\n").expect("a file");
     assert!(Secret::File(path).resolve().is_err(), "an empty file holds no secret");
     assert!(Secret::File(folder.path().join("absent")).resolve().is_err());

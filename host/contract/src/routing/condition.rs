@@ -9,6 +9,7 @@ use serde::de::{MapAccess, Visitor};
 use serde_json::value::RawValue;
 
 use crate::Message;
+use crate::text::without_byte_order_mark;
 
 /// The part of a message that a condition looks at.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,8 +84,7 @@ impl<'a> MessageFields<'a> {
 /// large.
 fn find<'a>(body: &'a [u8], path: &[String]) -> Result<Option<Cow<'a, str>>, NotJson> {
     let Some((first, rest)) = path.split_first() else { return Ok(None) };
-    // Some writers on Windows begin with a byte order mark.
-    let json = str::from_utf8(body).or(Err(NotJson))?.trim_start_matches('\u{feff}');
+    let json = str::from_utf8(without_byte_order_mark(body)).or(Err(NotJson))?;
 
     let mut value = member(json, first)?;
     for name in rest {

@@ -15,6 +15,7 @@ const SALT: &[u8] = b"pumphouse secrets 1";
 pub(crate) struct SecretsKey {
     current: LessSafeKey,
     earlier: Vec<LessSafeKey>,
+    is_rotating: bool,
 }
 
 /// The handler and the name of a secret. Both go into the encryption, so a secret that is copied to
@@ -39,13 +40,25 @@ impl SecretsKey {
         let to_error = |source| Error::Secret { key: "host.secrets_key".to_owned(), source };
         let text = secret.resolve().map_err(to_error)?;
 
-        let mut keys = text.split(',').map(|key| derive(key.trim()).ok_or(Error::SecretsKey));
-        let current = keys.next().ok_or(Error::SecretsKey)??;
-        Ok(Self { current, earlier: keys.collect::<Result<_>>()? })
+        Self::parse(&text).ok_or(Error::SecretsKey)
     }
 
+    /// Returns `None` if a key is too short.
+    fn parse(text: &str) -> Option<Self> {
+        let listed = Vec::from_iter(text.split(',').map(|key| key.trim_start_matches('\u{feff}')));
+        let mut earlier = Vec::from_iter(listed.iter().skip(1).filter_map(|key| derive(key)));
+
+        // Hosts once took a file's byte order mark for a part of the key. The secrets from then
+        // must open even if the file has since lost the mark, or has a new key after it.
+        for key in &listed {
+            earlier.push(derive(&format!("\u{feff}{key}"))?);
+        }
+        Some(Self { current: derive(listed.first()?)?, earlier, is_rotating: listed.len() > 1 })
+    }
+
+    /// Whether the operator has listed more than one key.
     pub(crate) fn has_earlier_keys(&self) -> bool {
-        !self.earlier.is_empty()
+        self.is_rotating
     }
 
     /// Returns a random nonce, the encrypted value and its tag, in hexadecimal. Fails only if the
@@ -70,6 +83,7 @@ impl SecretsKey {
 }
 
 fn derive(text: &str) -> Option<LessSafeKey> {
+    let text = text.trim();
     if text.len() < MIN_KEY_BYTES {
         return None;
     }
@@ -93,7 +107,7 @@ mod tests {
 
     #[test]
     fn a_secret_can_be_decrypted_only_for_its_handler_and_name() {
-        let key = SecretsKey { current: derive(&"k".repeat(32)).unwrap(), earlier: Vec::new() };
+        let key = SecretsKey::parse(&"k".repeat(32)).unwrap();
         let id = SecretId { handler: "acme/orders", name: "TOKEN" };
         let encrypted = key.encrypt(id, "the value").unwrap();
 
@@ -101,5 +115,21 @@ mod tests {
         assert_eq!(key.decrypt(SecretId { handler: "beta/orders", ..id }, &encrypted), None);
         assert_eq!(key.decrypt(SecretId { name: "OTHER", ..id }, &encrypted), None);
         assert_ne!(key.encrypt(id, "the value").unwrap(), encrypted, "a nonce was used twice");
+    }
+
+    #[test]
+    fn a_secret_whose_key_included_the_byte_order_mark_still_opens() {
+        let (old, new) = ("k".repeat(32), "n".repeat(32));
+        let id = SecretId { handler: "acme/orders", name: "TOKEN" };
+        let current = derive(&format!("\u{feff}{old}")).unwrap();
+        let with_mark = SecretsKey { current, earlier: Vec::new(), is_rotating: false };
+        let encrypted = with_mark.encrypt(id, "the value").unwrap();
+
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for text in [format!("\u{feff}{old}\r\n"), format!("\u{feff}{new},{old}"), old] {
+            std::fs::write(&file, &text).unwrap();
+            let key = SecretsKey::read(&Secret::File(file.path().into())).unwrap();
+            assert_eq!(key.decrypt(id, &encrypted).as_deref(), Some("the value"), "{text:?}");
+        }
     }
 }

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use bytes::Bytes;
 use pumphouse_contract::{TextError, text_error};
+use pumphouse_roots::pem::read_certificates;
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
 
 pub(crate) const NO_ROOTS: &str =
     "no trusted certificate authorities found; install `ca-certificates`, or set `SSL_CERT_FILE`";
@@ -39,14 +39,4 @@ pub fn parse_roots(certificates: &[Bytes]) -> Result<RootCertStore, TextError> {
     }
 
     Ok(roots)
-}
-
-fn read_certificates(path: &PathBuf) -> Result<Vec<CertificateDer<'static>>, TextError> {
-    let error = |error: rustls::pki_types::pem::Error| text_error!("{}: {error}", path.display());
-    let certificates = CertificateDer::pem_file_iter(path).map_err(error)?;
-    let certificates = certificates.collect::<Result<Vec<_>, _>>().map_err(error)?;
-    if certificates.is_empty() {
-        return Err(text_error!("{} contains no certificate", path.display()));
-    }
-    Ok(certificates)
 }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::network::{HttpGrant, TcpRule};
 
 /// Shorter secrets aren't redacted, because they would match unrelated text.
-pub const MIN_SECRET_BYTES: usize = 8;
+pub const MIN_SECRET_BYTES: usize = 4;
 
 /// The settings of a handler that its calls use.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -61,22 +61,22 @@ impl VersionGrants {
         })
     }
 
-    /// The names and values that logs must not show: the secrets, and the settings that came from a
-    /// variable or a file.
-    pub fn values_to_redact(&self) -> impl Iterator<Item = (&str, &str)> {
+    /// The names and values of the settings that came from a variable or a file. They may be
+    /// confidential too.
+    pub fn referenced_settings(&self) -> impl Iterator<Item = (&str, &str)> {
         let settings = self.config.iter().flatten();
         let references = settings.filter(|(name, _)| self.config_references.contains(*name));
-        self.secrets.iter().chain(references).map(|(name, value)| (name.as_str(), value.as_str()))
+        references.map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// The names of the values that should be redacted but can't be, because all their lines are
-    /// shorter than [`MIN_SECRET_BYTES`]. Values are redacted line by line.
+    /// The names of the secrets that can't be redacted, because all their lines are shorter than
+    /// [`MIN_SECRET_BYTES`]. Values are redacted line by line.
     pub fn too_short_to_redact(&self) -> Vec<&str> {
         let mut names = Vec::new();
-        for (name, value) in self.values_to_redact() {
+        for (name, value) in &self.secrets {
             let max_line = value.lines().map(|line| line.trim().len()).max().unwrap_or(0);
             if (1..MIN_SECRET_BYTES).contains(&max_line) {
-                names.push(name);
+                names.push(name.as_str());
             }
         }
         names
@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn a_secret_is_too_short_if_all_its_lines_are() {
-        let secrets = [("pin", "1234\n5678"), ("key", "a long line\n=="), ("empty", "")];
+        let secrets = [("pin", "123\n456"), ("key", "a long line\n=="), ("empty", "")];
         let secrets = secrets.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
         let grants = VersionGrants { secrets, ..VersionGrants::default() };
         assert_eq!(grants.too_short_to_redact(), ["pin"]);

@@ -138,9 +138,9 @@ async fn the_variables_are_the_current_settings_and_secrets() {
             ..Grants::default()
         }
     };
-    let spec = HandlerSpec { grants: grants("short"), ..spec("variables", &guest("files")) };
+    let spec = HandlerSpec { grants: grants("abc"), ..spec("variables", &guest("files")) };
     let handler = common::shared().load(spec).await.unwrap();
-    check(&handler, &[("variables", "MODE=fast TOKEN=short")]).await;
+    check(&handler, &[("variables", "MODE=fast TOKEN=abc")]).await;
     let warnings = log.lines_with("left out of the environment");
     let count = |name| warnings.iter().filter(|line| line.contains(name)).count();
     assert_eq!(["A=B", "ZERO", "MODE"].map(count), [1, 1, 0], "{warnings:?}");

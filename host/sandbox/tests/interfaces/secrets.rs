@@ -122,13 +122,13 @@ async fn a_secret_that_is_too_short_causes_a_warning() {
     let log = common::log();
     let grants = Grants {
         config: Some(Default::default()),
-        secrets: [("token".to_owned(), SecretText::new("zqzq"))].into(),
+        secrets: [("token".to_owned(), SecretText::new("zqz"))].into(),
         ..Grants::default()
     };
     let spec = HandlerSpec { grants, ..common::spec("secret-short", &guest("secrets")) };
     let handler = common::shared().load(spec).await.unwrap();
-    assert_eq!(description(&call(&handler, "length").await), "4");
+    assert_eq!(description(&call(&handler, "length").await), "3");
     let lines = log.lines_with("secrets too short to be removed from logs");
     assert!(lines.iter().any(|line| line.contains("test/secret-short")), "{lines:?}");
-    assert!(lines.iter().all(|line| !line.contains("zqzq")), "{lines:?}");
+    assert!(lines.iter().all(|line| !line.contains("zqz")), "{lines:?}");
 }

@@ -239,7 +239,7 @@ async fn unusual_json_is_read_as_documented(language: &'static str) {
         (with_note(&("[".repeat(5_000) + &"]".repeat(5_000))), &["rust"]),
         (r#"{"id":"\ud800","quantity":2}"#.into(), &["python", "javascript", "go"]),
         (r#"{"id":"\ud800","quantity":0}"#.into(), &[]),
-        (format!("\u{feff}{}", with_note("1")), &[]),
+        (format!("\u{feff}{}", with_note("1")), &["python", "javascript", "go", "c", "rust"]),
         (
             with_note(&format!(r#""\"{}""#, "漢[".repeat(131_072))),
             &["python", "javascript", "go", "c", "rust"],
@@ -254,6 +254,11 @@ async fn unusual_json_is_read_as_documented(language: &'static str) {
         let result = common::call(&handler, document).await.result;
         let is_accepted = result.as_ref().map(|outcome| *outcome == Outcome::Ack);
         assert_eq!(is_accepted, Ok(accepted_by.contains(&language)), "{document:.60}");
+    }
+
+    for body in ["Passw0rdOfJane", r#""Passw0rdOfJane""#, r#"{"quantity":"Passw0rdOfJane"}"#] {
+        let result = format!("{:?}", common::call(&handler, body).await.result);
+        assert!(result.starts_with("Ok(Reject(") && !result.contains('P'), "{result}");
     }
 }
 

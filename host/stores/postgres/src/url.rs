@@ -1,15 +1,14 @@
 //! Reads the URL of the database. Errors never quote it, because it has a password.
 
 use std::net::IpAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
+use pumphouse_contract::TextError;
 use pumphouse_contract::ports::ReadUrl;
-use pumphouse_contract::{TextError, text_error};
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
+use pumphouse_roots::pem::read_certificates;
 use rustls::{ClientConfig, RootCertStore};
 use tokio::task::spawn_blocking;
 use tokio_postgres::Config;
@@ -213,16 +212,6 @@ fn is_local(host: &Host) -> bool {
             name == "localhost" || name.parse().is_ok_and(|address: IpAddr| address.is_loopback())
         }
         Host::Unix(_) => true,
-    }
-}
-
-fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TextError> {
-    let certificates =
-        CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    match certificates {
-        Ok(certificates) if !certificates.is_empty() => Ok(certificates),
-        Ok(_) => Err(text_error!("sslrootcert {} contains no certificate", path.display())),
-        Err(error) => Err(text_error!("can't read sslrootcert {}: {error}", path.display())),
     }
 }
 

@@ -63,13 +63,8 @@ impl HttpClient for Client {
 /// Trusts the configured certificates, or else the system's.
 fn tls_config(settings: &Settings) -> Result<TlsConfig, SettingsError> {
     let roots = match &settings.certificate {
-        Some((variable, path)) => {
-            let roots = rustls_native_certs::load_certs_from_paths(Some(path), None).certs;
-            if roots.is_empty() {
-                return Err(SettingsError::new(variable, "expected a readable PEM file"));
-            }
-            roots
-        }
+        Some((variable, path)) => pumphouse_roots::pem::read_certificates(path)
+            .map_err(|_| SettingsError::new(variable, "expected a readable PEM file"))?,
         None => pumphouse_roots::system_roots(),
     };
 

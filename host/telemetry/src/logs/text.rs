@@ -82,7 +82,9 @@ fn is_plain(value: &str) -> bool {
 /// Characters that end a line, control a terminal or change the order in which text appears.
 fn is_unsafe(c: char) -> bool {
     c.is_control()
-        || matches!(c, '\u{2028}' | '\u{2029}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
+        || matches!(c,
+            '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}'
+            | '\u{61c}' | '\u{180e}' | '\u{fff9}'..='\u{fffb}' | '\u{e0000}'..='\u{e007f}')
 }
 
 /// Escapes text so that it stays on one line and can't control a terminal.
@@ -100,7 +102,8 @@ impl fmt::Display for Escaped<'_> {
 /// untrusted plain text needs [`Escaped`] instead.
 #[must_use]
 pub fn escape_invisible(text: &str) -> Cow<'_, str> {
-    let needs_escape = |c: char| c > '~' && is_unsafe(c);
+    // Beyond U+FFFF, JSON and TOML have different escapes, and no character controls a terminal.
+    let needs_escape = |c: char| matches!(c, '\u{7f}'..='\u{ffff}') && is_unsafe(c);
     if !text.contains(needs_escape) {
         return text.into();
     }

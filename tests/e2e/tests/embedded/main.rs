@@ -85,6 +85,7 @@ fn main() -> std::process::ExitCode {
             watch::traces::TESTS,
             develop::test_cases::TESTS,
             tenants::test_messages::TESTS,
+            operate::text::TESTS,
             develop::untrusted::TESTS,
             operate::upgrades::TESTS,
             #[cfg(feature = "cloud")]

@@ -20,7 +20,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("pumphouse-pump", &["pumphouse-contract"]),
     ("pumphouse-dead-letters", &["pumphouse-contract", "pumphouse-pump", "pumphouse-store"]),
     ("pumphouse-disk", &[]),
-    ("pumphouse-roots", &[]),
+    ("pumphouse-roots", &["pumphouse-contract"]),
     (
         "pumphouse-embedded",
         &["pumphouse-contract", "pumphouse-reader", "pumphouse-broker-common", "pumphouse-disk"],
@@ -46,7 +46,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("pumphouse-config", &["pumphouse-contract", "pumphouse-reader", "pumphouse-broker-common"]),
     ("pumphouse-telemetry", &["pumphouse-contract"]),
     ("pumphouse-otel", &["pumphouse-contract", "pumphouse-roots", "pumphouse-telemetry"]),
-    ("pumphouse-admin", &["pumphouse-contract", "pumphouse-store"]),
+    ("pumphouse-admin", &["pumphouse-contract", "pumphouse-roots", "pumphouse-store"]),
     (
         "pumphouse-pgmq",
         &[
@@ -57,7 +57,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         ],
     ),
     (CLOUD_BROKERS, BROKER),
-    ("pumphouse-build", &["pumphouse-protocol"]),
+    ("pumphouse-build", &["pumphouse-contract", "pumphouse-protocol"]),
     (
         "pumphouse",
         &[
@@ -100,7 +100,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
 ];
 
 /// Dependencies that only some crates may have.
-const RESTRICTED: [(&str, &[&str]); 15] = [
+const RESTRICTED: [(&str, &[&str]); 16] = [
     ("wasmtime", &["pumphouse-outbound", "pumphouse-worker"]),
     ("wasmtime-wasi", &["pumphouse-outbound", "pumphouse-worker"]),
     ("wasmtime-wasi-http", &["pumphouse-outbound", "pumphouse-worker"]),
@@ -113,6 +113,8 @@ const RESTRICTED: [(&str, &[&str]); 15] = [
     ("rdkafka-sys", &["pumphouse-kafka"]),
     ("tokio-postgres", &["pumphouse-pgmq", "pumphouse-postgres", "pumphouse-sql"]),
     ("opentelemetry", &["pumphouse-otel"]),
+    // The worker decodes for handlers. Everything else uses the contract's module `text`.
+    ("encoding_rs", &["pumphouse-contract", "pumphouse-worker"]),
     ("axum", &["pumphouse-admin"]),
     ("anyhow", &["pumphouse", "pumphouse-build", "pumphouse-features"]),
     (

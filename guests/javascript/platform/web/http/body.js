@@ -1,7 +1,7 @@
 // Request and Response, and the body that both have.
 import { fail, fulfill, pending } from "../../../engine/promise.js";
 import { AbortSignal } from "../events.js";
-import { concat, decode, encode, toBytes } from "../text.js";
+import { concat, decode, encode, parseJson, toBytes } from "../text.js";
 import { HREF, PASSWORD, URLSearchParams, USERNAME, parseUrl } from "../url.js";
 import { Download } from "./download.js";
 import { Blob, FormData, bytesOf, toMultipart } from "./forms.js";
@@ -40,7 +40,7 @@ function toText(bytes) {
   // The standard requires us to remove a byte order mark.
   return text[0] === "\ufeff" ? text.slice(1) : text;
 }
-const toJson = (bytes) => JSON.parse(toText(bytes));
+const toJson = (bytes) => parseJson(decode(bytes));
 const readStream = (stream, convert) => Array.fromAsync(stream, chunkToBytes).then((chunks) => convert(concat(chunks)));
 
 /** Returns the body's source, and marks it as used. */

@@ -303,17 +303,20 @@ impl Client {
         );
 
         if let Some(tls) = tls {
-            let ca_location = match &tls.ca_file {
-                Some(file) => Some(file.clone()),
-                None => default_ca_location(|name| std::env::var(name).ok()),
-            };
+            if tls.ca_file.is_none()
+                && let Some(location) = default_ca_location(|name| std::env::var(name).ok())
+            {
+                config.set("ssl.ca.location", location);
+            }
             for (key, path) in [
-                ("ssl.ca.location", &ca_location),
-                ("ssl.certificate.location", &tls.cert_file),
-                ("ssl.key.location", &tls.key_file),
+                ("ssl.ca.pem", &tls.ca_file),
+                ("ssl.certificate.pem", &tls.cert_file),
+                ("ssl.key.pem", &tls.key_file),
             ] {
                 if let Some(path) = path {
-                    config.set(key, path);
+                    let pem = pumphouse_roots::pem::read(path.as_ref());
+                    config
+                        .set(key, pem.map_err(|it| Error::new(ErrorKind::Denied, it.to_string()))?);
                 }
             }
         }

@@ -113,7 +113,7 @@ async fn a_token_is_read_again_before_it_expires() {
 async fn a_token_with_an_invalid_character_is_not_quoted() {
     let setup = Setup { provision: "assume", ..Setup::with_partitions(1).await };
     let keys = "mechanism = 'OAUTHBEARER', token = FILE";
-    let (setup, _file) = sign_in(setup, keys, "\u{feff}hunter2").await;
+    let (setup, _file) = sign_in(setup, keys, "ö-hunter2").await;
 
     let error = wait_for_error(&*setup.source().await, "printable ASCII").await.to_string();
     assert!(!error.contains("hunter2"), "{error}");
@@ -202,5 +202,5 @@ async fn tls_checks_the_server_and_signs_in_with_the_certificate() {
     );
 
     let not_a_key = format!("tls = {{ cert_file = {stranger:?}, key_file = {stranger:?} }}");
-    assert_says(&setup(not_a_key).try_connect().await.err().unwrap(), "ssl.key.location");
+    assert_says(&setup(not_a_key).try_connect().await.err().unwrap(), "ssl.key.pem");
 }

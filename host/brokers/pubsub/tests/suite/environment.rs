@@ -200,7 +200,8 @@ async fn write_credentials(path: &str) -> tokio::task::JoinHandle<()> {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let url = format!("http://{}/token", listener.local_addr().expect("an address"));
     let text = USER.replace('}', &format!(r#","token_uri":"{url}"}}"#));
-    std::fs::write(path, text).expect("a file");
+    // With a byte order mark, as Notepad saves it.
+    std::fs::write(path, format!("\u{feff}{text}")).expect("a file");
     tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.expect("a connection");
         let _ = stream.read(&mut [0; 4_096]).await;

@@ -46,8 +46,17 @@ pub(crate) struct SnsMessage {
 
 /// Extracts the message from an envelope.
 pub(crate) fn parse(body: &[u8]) -> Result<SnsMessage, TextError> {
-    let envelope: Notification = serde_json::from_slice(body)
-        .map_err(|error| text_error!("the body is not an SNS envelope: {error}"))?;
+    let envelope: Notification = serde_json::from_slice(body).map_err(|error| {
+        // The error ends up in logs, and the parser's would quote a value of the wrong type.
+        match error.to_string() {
+            text if text.starts_with("invalid type") => text_error!(
+                "the body is not an SNS envelope: invalid type at line {} column {}",
+                error.line(),
+                error.column()
+            ),
+            text => text_error!("the body is not an SNS envelope: {text}"),
+        }
+    })?;
     if envelope.r#type != NOTIFICATION {
         return Err(text_error!(
             "the SNS envelope has type {:?}, expected Notification",
@@ -132,6 +141,7 @@ mod tests {
     fn invalid_envelopes_are_errors() {
         for (text, expected) in [
             ("plain", "not an SNS envelope"),
+            (r#""Passw0rd""#, "envelope: invalid type at line 1 column 10"),
             (r#"{"Message": "m"}"#, "Type"),
             (r#"{"Type": "Notification", "Message": "m"}"#, "TopicArn"),
             (r#"{"Type": "UnsubscribeConfirmation", "TopicArn": "t", "Message": "m"}"#, "Unsub"),

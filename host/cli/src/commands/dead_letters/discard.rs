@@ -93,6 +93,10 @@ impl Selected<'_> {
     fn save_and_discard(&self, path: &Path) -> Result<Exit> {
         let cannot_save = || format!("can't save dead letters in {}", path.display());
         let mut file = open_for_saving(path).with_context(cannot_save)?;
+        if pumphouse_build::keep_out_of_git(path).with_context(cannot_save)? {
+            note(format!("added {} to .gitignore", path.display()));
+        }
+
         let mut round = Selected { filter: self.filter.clone(), ..*self };
         let (mut results, mut saved) = (Results::new(self.as_json), HashSet::new());
         let mut leftovers = Leftovers::default();

@@ -5,6 +5,7 @@ use pumphouse_admin::JsonDeadLetter;
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::copy::{names, shorten};
 use pumphouse_contract::names::short_digest;
+use pumphouse_contract::text::without_byte_order_mark;
 use pumphouse_store::dead_letters::{DestinationCount, Entry, Summary};
 use pumphouse_telemetry::Escaped;
 use serde::de::IgnoredAny;
@@ -120,10 +121,13 @@ fn body(bytes: &[u8], format: Option<BodyFormat>) -> String {
         Some(BodyFormat::Hex) => return hex(bytes),
         None if std::str::from_utf8(bytes).is_err() => return hex(bytes),
         None | Some(BodyFormat::Text) => String::from_utf8_lossy(bytes).into_owned(),
-        Some(BodyFormat::Json) => match serde_json::from_slice::<IgnoredAny>(bytes) {
-            Ok(_) => indent_json(&String::from_utf8_lossy(bytes)),
-            Err(error) => format!("the body isn't JSON: {error}"),
-        },
+        Some(BodyFormat::Json) => {
+            let json = without_byte_order_mark(bytes);
+            match serde_json::from_slice::<IgnoredAny>(json) {
+                Ok(_) => indent_json(&String::from_utf8_lossy(json)),
+                Err(error) => format!("the body isn't JSON: {error}"),
+            }
+        }
     };
     text.lines().map(|line| Escaped(line).to_string()).collect::<Vec<_>>().join("\n")
 }

@@ -22,7 +22,9 @@ pub(super) fn start(inputs: mpsc::Sender<Input>) -> Result<()> {
 /// the session. Returns `None` if the session has already ended.
 fn read(inputs: &mpsc::Sender<Input>) -> Option<()> {
     let (reply, mut replies) = mpsc::channel(1);
-    for line in publish::lines(std::io::stdin().lock()).map_while(Result::ok) {
+    for line in publish::lines(std::io::stdin().lock()) {
+        let report = |error: &_| screen::error(&format!("can't read standard input: {error}"));
+        let Ok(line) = line.inspect_err(report) else { break };
         match parse(&line, &reply) {
             Ok(parsed) => parsed.into_iter().try_for_each(|it| inputs.blocking_send(it).ok())?,
             Err(error) => screen::error(&error.to_string()),
@@ -36,16 +38,18 @@ fn read(inputs: &mpsc::Sender<Input>) -> Option<()> {
     inputs.blocking_send(Input::End).ok()
 }
 
-fn parse(line: &[u8], reply: &Reply) -> Result<Vec<Input>> {
+fn parse(line: &str, reply: &Reply) -> Result<Vec<Input>> {
     let send = |message: Outgoing| Input::Message(Box::new(message), reply.clone());
-    let text = |bytes| String::from_utf8_lossy(bytes).trim().to_owned();
 
-    match line {
-        [b'@', path @ ..] => Ok(read_file(&text(path))?.into_iter().map(send).collect()),
-        [b'!', word @ ..] if text(word) == "ui" => Ok(vec![Input::OpenUi]),
-        [b'!', number @ ..] => Ok(vec![Input::Again(parse_number(&text(number))?, reply.clone())]),
-        [b'\\', body @ ..] | body => {
-            Ok(vec![send(Outgoing { body: body.to_vec().into(), ..Outgoing::default() })])
+    if let Some(path) = line.strip_prefix('@') {
+        return Ok(read_file(path.trim())?.into_iter().map(send).collect());
+    }
+    match line.strip_prefix('!').map(str::trim) {
+        Some("ui") => Ok(vec![Input::OpenUi]),
+        Some(number) => Ok(vec![Input::Again(parse_number(number)?, reply.clone())]),
+        None => {
+            let body = line.strip_prefix('\\').unwrap_or(line).to_owned().into();
+            Ok(vec![send(Outgoing { body, ..Outgoing::default() })])
         }
     }
 }

@@ -228,14 +228,15 @@ fn spec_from_options(arguments: &Invoke, messages: &[SavedMessage]) -> Result<Ha
 /// Parses `NAME=env:VARIABLE` and `NAME=file:PATH`.
 fn secrets(arguments: &[String]) -> Result<BTreeMap<String, SecretText>> {
     let references = arguments.iter().map(|text| {
-        let (name, from) = split_pair(text)?;
         // Don't print the value, because it may be the secret itself.
-        let secret = parse_secret(&from).with_context(|| {
+        let (name, from) =
+            text.split_once('=').context("--secret needs NAME=env:VARIABLE or NAME=file:PATH")?;
+        let secret = parse_secret(from).with_context(|| {
             format!(
                 "--secret {name}=… isn't a reference to a secret; write env:VARIABLE or file:PATH"
             )
         })?;
-        Ok((name, secret))
+        Ok((name.to_owned(), secret))
     });
     Ok(grants::resolve_secrets(&references.collect::<Result<_>>()?)?)
 }

@@ -1,5 +1,6 @@
 //! The project templates by language. `pumphouse_build::write_sdk` adds the SDK to them.
 
+use pumphouse_build::SECRET_FILES;
 use pumphouse_build::guests::WIT;
 
 use crate::args::Language;
@@ -28,10 +29,21 @@ const COMMON: Files = &[
     ("test-cases/rejects-an-empty-order.toml", template!("test-cases/rejects-an-empty-order.toml")),
 ];
 
+/// What `.gitignore` has in all languages. The build's list of secret files follows it.
+const IGNORED: &str = "/state
+*.wasm
+/report.xml
+
+# Messages and secrets
+/corrected.json
+/dead-letter*.json
+/discarded.json
+";
+
 const RUST: Files = &[
     ("Cargo.toml", template!("rust/Cargo.toml.in")),
     (".cargo/config.toml", guests!(".cargo/config.toml")),
-    (".gitignore", "/target\n/state\n*.wasm\n"),
+    (".gitignore", "/target\n{ignored}"),
     ("src/lib.rs", template!("rust/lib.rs.in")),
     ("src/pricing.rs", template!("rust/pricing.rs.in")),
     ("README.md", template!("rust/README.md.in")),
@@ -43,7 +55,7 @@ const C: Files = &[
     ("pricing.c", guests!("c/tests/probe/pricing.c")),
     ("test.c", template!("c/test.c.in")),
     ("Makefile", template!("c/Makefile.in")),
-    (".gitignore", "/build\n/state\n*.wasm\n"),
+    (".gitignore", "/build\n{ignored}"),
     ("README.md", template!("c/README.md.in")),
 ];
 
@@ -53,7 +65,7 @@ const GO: Files = &[
     ("handler.go", template!("go/handler.go.in")),
     ("pricing.go", guests!("go/examples/orders/pricing.go")),
     ("handler_test.go", template!("go/handler_test.go.in")),
-    (".gitignore", "/state\n*.wasm\n"),
+    (".gitignore", "{ignored}"),
     ("README.md", template!("go/README.md.in")),
 ];
 
@@ -72,7 +84,7 @@ const TS: Files = &[
 /// The files that JavaScript and TypeScript share.
 const NPM: Files = &[
     ("handler.test.js", template!("js/handler.test.js.in")),
-    (".gitignore", "/node_modules\n/state\n*.wasm\n"),
+    (".gitignore", "/node_modules\n{ignored}"),
     ("README.md", template!("js/README.md.in")),
     // Each build writes these too, but an editor needs the types before the first one.
     (".pumphouse/sdk/pumphouse.d.ts", guests!("javascript/sdk/pumphouse.d.ts")),
@@ -85,12 +97,12 @@ const PYTHON: Files = &[
     ("test_handler.py", template!("python/test_handler.py.in")),
     ("requirements.txt", template!("python/requirements.txt")),
     ("mypy.ini", template!("python/mypy.ini")),
-    (".gitignore", "/.venv\n/state\n__pycache__\n*.wasm\n"),
+    (".gitignore", "/.venv\n__pycache__\n{ignored}"),
     ("README.md", template!("python/README.md.in")),
 ];
 
 const ANY_TOOLCHAIN: Files = &[
-    (".gitignore", "/.venv\n/node_modules\n/state\ntarget\n*.wasm\n"),
+    (".gitignore", "/.venv\n/node_modules\ntarget\n{ignored}"),
     ("README.md", template!("wit/README.md.in")),
 ];
 
@@ -118,6 +130,7 @@ pub(super) fn files(language: Language, name: &str) -> Vec<(String, String)> {
 
 fn fill(text: &str, name: &str) -> String {
     text.replace("{deploy}", template!("deploy.md.in"))
+        .replace("{ignored}", &format!("{IGNORED}{}\n", SECRET_FILES.join("\n")))
         .replace("{pricing}", template!("pricing.md.in"))
         .replace("\"orders/pumphouse\"", "\"{name}/pumphouse\"")
         .replace("{name}", name)
@@ -144,6 +157,16 @@ mod tests {
                 for placeholder in ["{name}", "{deploy}"] {
                     assert!(!text.contains(placeholder), "{language:?}: {text}");
                 }
+            }
+        }
+    }
+
+    #[test]
+    fn git_ignores_the_private_files_that_the_guides_create() {
+        for language in ALL {
+            let files = std::collections::BTreeMap::from_iter(files(language, "orders"));
+            for name in ["/discarded.json", "secrets-key", "admin-token"] {
+                assert!(files[".gitignore"].lines().any(|line| line == name), "{language:?}");
             }
         }
     }

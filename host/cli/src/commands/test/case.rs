@@ -12,7 +12,7 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode, Uri};
 use ignore::WalkBuilder;
 use pumphouse_contract::batch::MAX_BATCH_SIZE;
-use pumphouse_contract::{Count, Message, Reason, TextError, Timestamp};
+use pumphouse_contract::{Count, Message, Reason, TextError, Timestamp, text};
 use pumphouse_reader::parser::{duration, integer, one_of, string};
 use pumphouse_reader::{Code, Diagnostics, Parser, Problem, Report, Table, read_document};
 
@@ -93,7 +93,7 @@ pub(super) fn read_all(folder: &Path, filter: Option<&str>) -> Result<Vec<Case>>
     let is_terminal = std::io::stderr().is_terminal();
     let (mut cases, mut mistakes) = (Vec::new(), Vec::new());
     for (name, path) in files {
-        match std::fs::read_to_string(&path).map(|text| parse(name, &path, &text)) {
+        match text::read_file(&path).map(|text| parse(name, &path, &text)) {
             Ok(Ok(case)) => cases.push(case),
             Ok(Err(found)) if is_terminal => mistakes.push(found.render(true)),
             Ok(Err(found)) => mistakes.push(found.to_string()),

@@ -35,6 +35,12 @@ fn report_error(error: &Error, text: &str, report: &Report<'_>) {
             let path = parse_header(text, &span).unwrap_or_else(|| join("", name));
             (path, describe_duplicate("table", first.start, text))
         }
+        // The parser takes every value that starts with a digit for a number.
+        ErrorKind::InvalidNumber => {
+            let message = "invalid TOML: this isn't a number; put a date, a duration or any other \
+                           text in quotes";
+            (String::new(), Problem::new(Code::Syntax, message))
+        }
         _ => (String::new(), Problem::new(Code::Syntax, format!("invalid TOML: {error}"))),
     };
     report.add(Severity::Error, &key, span, problem);

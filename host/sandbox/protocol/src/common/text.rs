@@ -13,17 +13,17 @@ pub fn format_size(bytes: u64) -> String {
     }
 }
 
-/// Escapes characters that could start a new line, control a terminal or change the reading
-/// direction. The result has at most `max_bytes` bytes.
+/// Makes one line of an error, by escaping its control characters. The result has at most
+/// `max_bytes` bytes.
 pub fn escape(text: &str, max_bytes: usize) -> String {
     let short = shorten(text, max_bytes);
-    if !short.chars().any(needs_escaping) {
+    if !short.chars().any(char::is_control) {
         return short;
     }
 
     let mut safe = String::with_capacity(short.len() + 16);
     for c in short.chars() {
-        if needs_escaping(c) {
+        if c.is_control() {
             safe.extend(c.escape_default());
         } else {
             safe.push(c);
@@ -31,14 +31,6 @@ pub fn escape(text: &str, max_bytes: usize) -> String {
     }
 
     shorten(&safe, max_bytes)
-}
-
-/// Whether a character has an effect other than being displayed.
-fn needs_escaping(c: char) -> bool {
-    c.is_control()
-        || matches!(c,
-            '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}'
-            | '\u{61c}' | '\u{180e}' | '\u{fff9}'..='\u{fffb}' | '\u{e0000}'..='\u{e007f}')
 }
 
 #[cfg(test)]
@@ -51,8 +43,8 @@ mod tests {
             ("fine\nFORGED", "fine\\nFORGED"),
             ("\r\nFORGED", "\\r\\nFORGED"),
             ("\u{1b}[2KFORGED", "\\u{1b}[2KFORGED"),
-            ("a\u{2028}b\u{85}c\u{202e}d", "a\\u{2028}b\\u{85}c\\u{202e}d"),
-            ("\u{0}\u{8}\u{feff}", "\\u{0}\\u{8}\\u{feff}"),
+            ("\u{0}\u{8}\u{85}", "\\u{0}\\u{8}\\u{85}"),
+            ("👩\u{200d}💻 می\u{200c}روم", "👩\u{200d}💻 می\u{200c}روم"),
             ("größer → 日本語 🦀", "größer → 日本語 🦀"),
         ] {
             assert_eq!(escape(text, 100), safe);

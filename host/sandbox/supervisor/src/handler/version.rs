@@ -139,7 +139,7 @@ fn warn_about_values(VersionSpec { name: handler, grants, .. }: &VersionSpec) {
         tracing::warn!(
             handler,
             secrets = too_short.join(", "),
-            "secrets too short to be removed from logs: use at least 8 bytes"
+            "secrets too short to be removed from logs: use at least 4 bytes"
         );
     }
 

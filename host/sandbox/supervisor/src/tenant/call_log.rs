@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
 use pumphouse_contract::activity::{FailedRequest, MAX_FAILED_REQUESTS};
+use pumphouse_contract::copy::shorten;
 use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::{Batch, Effects, Invocation};
 use pumphouse_contract::{CallUsage, Count, Fault, FaultKind, Message, Timestamp, TraceContext};
@@ -128,7 +129,8 @@ pub(crate) fn no_message() -> Batch {
     })
 }
 
-/// The log of one call. Entries come from a worker, so it limits and escapes every text.
+/// The log of one call. Entries come from a worker, so it limits every text. A handler's lines are
+/// escaped only where they are shown, so that programs can read them as they were written.
 pub(crate) struct CallLog {
     version: Arc<VersionLog>,
     subscription: Arc<str>,
@@ -152,15 +154,15 @@ impl CallLog {
         match entry {
             LogEntry::Line { level, context, text } => {
                 let (context, text) =
-                    (escape(&context, MAX_FIELD_BYTES), escape(&text, MAX_LINE_BYTES));
-                if self.admit(level, context.len() + text.len()) {
+                    (shorten(&context, MAX_FIELD_BYTES), shorten(&text, MAX_LINE_BYTES));
+                if self.admit(level, logged_size(&context) + logged_size(&text)) {
                     self.write_line(level, context, text);
                 }
             }
             LogEntry::Printed { is_stderr, text } => {
                 let (context, text) =
-                    (if is_stderr { "stderr" } else { "stdout" }, escape(&text, MAX_LINE_BYTES));
-                if self.admit(LogLevel::Info, text.len()) {
+                    (if is_stderr { "stderr" } else { "stdout" }, shorten(&text, MAX_LINE_BYTES));
+                if self.admit(LogLevel::Info, logged_size(&text)) {
                     self.write_line(LogLevel::Info, context.to_owned(), text);
                 }
             }
@@ -360,6 +362,11 @@ impl CallLog {
             LogLevel::Error | LogLevel::Critical => line!(ERROR),
         }
     }
+}
+
+/// The size that counts towards the rate limit. A control character takes up to six bytes in the log.
+fn logged_size(text: &str) -> usize {
+    text.len() + 5 * text.bytes().filter(u8::is_ascii_control).count()
 }
 
 fn now() -> Timestamp {

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 const MAX_BYTES: usize = 256 * 1024;
 
 /// A line that a handler has logged or printed, or the host's line about its fault. The texts are
-/// redacted and escaped.
+/// redacted, but not escaped.
 #[derive(Debug, Clone)]
 pub struct LogLine {
     /// When it was written.

@@ -66,8 +66,8 @@ impl GuestLog {
         let mut state = self.state.lock();
         state.written_bytes += (context.len() + text.len()) as u64;
         let redactor = &self.services.redactor;
-        let context = escape(&redactor.redact(context), MAX_TAIL_LINE_BYTES);
-        let text = escape(&redactor.redact(text), MAX_LINE_BYTES);
+        let context = shorten(&redactor.redact(context), MAX_TAIL_LINE_BYTES);
+        let text = shorten(&redactor.redact(text), MAX_LINE_BYTES);
         if matches!(level, LogLevel::Critical) && context.is_empty() {
             state.last_critical = Some(text.clone());
         }
@@ -183,7 +183,7 @@ impl GuestLog {
             text.truncate(text.floor_char_boundary(end));
         }
 
-        let text = escape(&text, MAX_TAIL_LINE_BYTES);
+        let text = shorten(&text, MAX_TAIL_LINE_BYTES);
         state.remember_line(&text);
         self.write_line(state, LogEntry::Printed { is_stderr: stream == Stream::Err, text });
     }

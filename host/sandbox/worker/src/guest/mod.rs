@@ -11,6 +11,7 @@ mod missing_value;
 mod redactor;
 mod requests;
 mod services;
+mod spellings;
 mod state;
 
 pub(crate) use event_format::EventFormat;

@@ -1,8 +1,10 @@
 //! Removes a handler's secrets from its logs and answers.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
 use aho_corasick::{AhoCorasick, AhoCorasickKind, Input, MatchKind};
@@ -10,12 +12,18 @@ use arc_swap::ArcSwap;
 use pumphouse_contract::{Fault, Outcome};
 use pumphouse_protocol::{MIN_SECRET_BYTES, VersionGrants};
 
+use super::spellings;
+
 /// If there are secrets to search for, a text is cut off after this many bytes. The search must be
 /// short, because a tenant chooses both the text and the secrets, and no other call can run on this
 /// thread meanwhile.
 const MAX_REDACTED_BYTES: usize = 32 * 1024;
 /// A text is also cut off after this many secrets, because each starts a new search.
 const MAX_MATCHES: usize = 64;
+/// A shorter secret is redacted only as a whole word, because it may be a part of another by chance.
+const MIN_LONG_BYTES: usize = 8;
+/// A shorter piece of base64 or hexadecimal would match by chance.
+const MIN_ENCODED_BYTES: usize = 7;
 
 /// Removes secrets from a handler's log lines, errors and rejections.
 ///
@@ -23,11 +31,10 @@ const MAX_MATCHES: usize = 64;
 /// because logs are written that way.
 #[derive(Default)]
 pub(crate) struct Redactor {
-    /// Finds all secrets in one pass. `None` if there are no secrets, or too many to build a
-    /// searcher.
-    searcher: Option<AhoCorasick>,
-    /// The replacement for each of the searcher's patterns.
-    placeholders: Vec<Arc<str>>,
+    /// What is redacted wherever it occurs.
+    anywhere: Patterns,
+    /// The short secrets.
+    words: Patterns,
     /// Cloud credentials change while a version runs, so they have a separate redactor.
     identity: Option<Arc<ArcSwap<Self>>>,
 }
@@ -38,27 +45,42 @@ impl Redactor {
         grants: &VersionGrants,
         identity: Option<Arc<ArcSwap<Self>>>,
     ) -> Self {
-        Self { identity, ..Self::new(grants.values_to_redact()) }
+        let secrets = grants.secrets.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        // A short setting is usually a common word, such as `true` or `info`.
+        let settings = lines(grants.referenced_settings(), MIN_LONG_BYTES);
+        Self { identity, ..Self::new(secrets.chain(settings)) }
     }
 
     /// Creates a redactor from pairs of names and secret values.
     pub(crate) fn new<'a>(values: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
-        let mut replacements = BTreeMap::new();
-        for (name, value) in values {
-            let lines = value.lines().map(str::trim).filter(|line| line.len() >= MIN_SECRET_BYTES);
+        let (mut anywhere, mut words) = (BTreeMap::new(), BTreeMap::new());
+        for (name, line) in lines(values, MIN_SECRET_BYTES) {
             let placeholder = Arc::<str>::from(format!("[secret {name}]"));
-            for spelling in lines.flat_map(spellings) {
-                replacements.entry(spelling).or_insert_with(|| placeholder.clone());
+            let add = |patterns: &mut BTreeMap<_, _>, spelling| {
+                patterns.entry(spelling).or_insert_with(|| placeholder.clone());
+            };
+
+            let patterns = if line.len() < MIN_LONG_BYTES { &mut words } else { &mut anywhere };
+            for spelling in spellings::escaped(line) {
+                add(patterns, spelling);
+            }
+            for spelling in spellings::encoded(line) {
+                if spelling.len() >= MIN_ENCODED_BYTES {
+                    add(&mut anywhere, spelling);
+                }
+            }
+            // An error is redacted twice, and a word of the placeholder may be the secret.
+            if line.len() < MIN_LONG_BYTES {
+                add(&mut anywhere, placeholder.to_string());
             }
         }
 
-        let (patterns, placeholders): (Vec<_>, _) = replacements.into_iter().unzip();
-        Self { searcher: build_searcher(&patterns), placeholders, identity: None }
+        Self { anywhere: Patterns::new(anywhere), words: Patterns::new(words), identity: None }
     }
 
-    /// The length of the longest value in bytes, or 0 if there is none.
+    /// The length of the longest spelling in bytes, or 0 if there is none.
     pub(crate) fn max_secret_len(&self) -> usize {
-        let own = self.searcher.as_ref().map_or(0, AhoCorasick::max_pattern_len);
+        let own = self.anywhere.max_len().max(self.words.max_len());
         own.max(self.identity.as_ref().map_or(0, |identity| identity.load_full().max_secret_len()))
     }
 
@@ -77,36 +99,34 @@ impl Redactor {
     /// Searches only the original text, and never a placeholder. Otherwise secrets that match each
     /// other's placeholders would make the text grow exponentially.
     fn replace_own(&self, text: &str) -> Option<String> {
-        if self.placeholders.is_empty() {
+        // Every secret adds to `anywhere`, a short one at least its placeholder.
+        if self.anywhere.placeholders.is_empty() {
             return None;
         }
-        // There are secrets but no searcher, so drop the whole text instead of risking a leak.
-        let Some(searcher) = &self.searcher else { return Some(String::new()) };
+        // Without a searcher, drop the whole text instead of risking a leak.
+        if self.anywhere.lacks_searcher() || self.words.lacks_searcher() {
+            return Some(String::new());
+        }
 
         let kept = text.floor_char_boundary(MAX_REDACTED_BYTES);
-        let searched = text.len().min(kept + searcher.max_pattern_len());
-        let find_from = |start| {
-            let found = searcher.find(Input::new(text).range(start..searched));
-            found.filter(|found| found.start() < kept)
-        };
-        let first = find_from(0);
-        if first.is_none() && kept == text.len() {
+        let words = self.words.find(text, kept).filter(|(found, _)| is_whole_word(text, found));
+        let mut matches = Vec::from_iter(words.take(MAX_MATCHES + 1));
+        matches.extend(self.anywhere.find(text, kept).take(MAX_MATCHES + 1));
+        if matches.is_empty() && kept == text.len() {
             return None;
         }
+        matches.sort_by_key(|(found, _)| (found.start, Reverse(found.end)));
 
-        // Secrets can overlap, so the next search starts inside the previous match.
-        let mut matches = std::iter::successors(first, |previous| find_from(previous.start() + 1));
         let (mut redacted, mut position) = (String::new(), 0);
-        for found in matches.by_ref().take(MAX_MATCHES) {
-            if found.end() > position {
-                let placeholder = self.placeholders.get(found.pattern().as_usize());
-                redacted.push_str(text.get(position..found.start()).unwrap_or_default());
-                redacted.push_str(placeholder.map_or("", AsRef::as_ref));
-                position = found.end();
+        for (found, placeholder) in matches.iter().take(MAX_MATCHES) {
+            if found.end > position {
+                redacted.push_str(text.get(position..found.start).unwrap_or_default());
+                redacted.push_str(placeholder);
+                position = found.end;
             }
         }
 
-        let end = matches.next().map_or(kept, |found| found.start());
+        let end = matches.get(MAX_MATCHES).map_or(kept, |(found, _)| found.start);
         redacted.push_str(text.get(position..end).unwrap_or_default());
         Some(redacted)
     }
@@ -140,41 +160,77 @@ impl fmt::Debug for Redactor {
     }
 }
 
-fn build_searcher(patterns: &[String]) -> Option<AhoCorasick> {
-    if patterns.is_empty() {
-        return None;
-    }
-
-    AhoCorasick::builder()
-        .match_kind(MatchKind::LeftmostLongest)
-        // The default kind of automaton needs up to 1 KiB for each byte of a secret.
-        .kind(Some(AhoCorasickKind::ContiguousNFA))
-        .dense_depth(1)
-        // A prefilter is slow for a text with many near matches.
-        .prefilter(false)
-        .build(patterns)
-        .ok()
+/// Spellings of secrets that are searched in one pass.
+#[derive(Default)]
+struct Patterns {
+    /// `None` if there are no patterns, or too many to build a searcher.
+    searcher: Option<AhoCorasick>,
+    /// The replacement for each of the searcher's patterns.
+    placeholders: Vec<Arc<str>>,
 }
 
-/// The forms in which a secret may appear: as it is, in lower case as in a host name, and escaped
-/// as in JSON or in a string that Python or JavaScript prints.
-fn spellings(secret: &str) -> BTreeSet<String> {
-    let printed = secret.replace('\\', r"\\").replace('\t', r"\t");
-    let json = printed.replace('"', r#"\""#);
-    let ascii_json = json.encode_utf16().map(|unit| match u8::try_from(unit) {
-        Ok(byte) if byte.is_ascii() => char::from(byte).to_string(),
-        _ => format!(r"\u{unit:04x}"),
-    });
+impl Patterns {
+    fn new(replacements: BTreeMap<String, Arc<str>>) -> Self {
+        if replacements.is_empty() {
+            return Self::default();
+        }
 
-    [
-        secret.to_owned(),
-        secret.to_ascii_lowercase(),
-        printed.replace('\'', r"\'"),
-        ascii_json.collect(),
-        printed,
-        json,
-    ]
-    .into()
+        let searcher = AhoCorasick::builder()
+            .match_kind(MatchKind::LeftmostLongest)
+            // Libraries write host names in lower case, and hexadecimal digits in either.
+            .ascii_case_insensitive(true)
+            // The default kind of automaton needs up to 1 KiB for each byte of a secret.
+            .kind(Some(AhoCorasickKind::ContiguousNFA))
+            .dense_depth(1)
+            // A prefilter is slow for a text with many near matches.
+            .prefilter(false)
+            .build(replacements.keys());
+        Self { searcher: searcher.ok(), placeholders: replacements.into_values().collect() }
+    }
+
+    fn lacks_searcher(&self) -> bool {
+        self.searcher.is_none() && !self.placeholders.is_empty()
+    }
+
+    fn max_len(&self) -> usize {
+        self.searcher.as_ref().map_or(0, AhoCorasick::max_pattern_len)
+    }
+
+    /// The matches that start before the byte `end`, each with its placeholder.
+    fn find(&self, text: &str, end: usize) -> impl Iterator<Item = (Range<usize>, &str)> {
+        let searched = text.len().min(end + self.max_len());
+        let find_from = move |start| {
+            let found = self.searcher.as_ref()?.find(Input::new(text).range(start..searched));
+            found.filter(|found| found.start() < end)
+        };
+
+        // Secrets can overlap, so the next search starts inside the previous match.
+        let matches = std::iter::successors(find_from(0), move |last| find_from(last.start() + 1));
+        matches.map(|found| {
+            let placeholder = self.placeholders.get(found.pattern().as_usize());
+            (found.range(), placeholder.map_or("", AsRef::as_ref))
+        })
+    }
+}
+
+/// Each line of these named values that has at least `min_bytes`, with the value's name.
+fn lines<'a>(
+    values: impl IntoIterator<Item = (&'a str, &'a str)>,
+    min_bytes: usize,
+) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let all =
+        values.into_iter().flat_map(|(name, value)| value.lines().map(move |it| (name, it.trim())));
+    all.filter(move |(_, line)| line.len() >= min_bytes)
+}
+
+/// Whether no letter or digit touches this part of the text. The end of an escape such as `\n` or
+/// `%3D` isn't a letter.
+fn is_whole_word(text: &str, part: &Range<usize>) -> bool {
+    let starts_word = match text.as_bytes().get(..part.start).unwrap_or_default() {
+        [] | [.., b'\\', _] | [.., b'%', _, _] | [.., b'\\', b'u', _, _, _, _] => true,
+        [.., last] => !last.is_ascii_alphanumeric(),
+    };
+    starts_word && !text.as_bytes().get(part.end).is_some_and(u8::is_ascii_alphanumeric)
 }
 
 #[cfg(test)]
@@ -194,7 +250,7 @@ mod tests {
         ] {
             assert_eq!(redactor.redact(text), expected);
         }
-        assert_eq!(redactor.max_secret_len(), 13);
+        assert_eq!(redactor.max_secret_len(), 26, "the longer secret in hexadecimal");
         assert!(!format!("{redactor:?}").contains("abcdefgh"));
     }
 
@@ -252,9 +308,56 @@ mod tests {
     }
 
     #[test]
-    fn short_secrets_are_reported_instead_of_redacted() {
-        let redactor = Redactor::new([("pin", "1234\n"), ("none", ""), ("long", "12345678")]);
-        assert_eq!(redactor.redact("1234 12345678"), "1234 [secret long]");
+    fn a_secret_is_redacted_as_the_usual_libraries_encode_it() {
+        let redactor = Redactor::new([("key", "p@ss w/ö+r'd<&>~*=")]);
+        for text in [
+            "p%40ss+w%2F%C3%B6%2Br%27d%3C%26%3E%7E*%3D", // URLSearchParams
+            "p%40ss%20w%2F%C3%B6%2Br'd%3C%26%3E~*%3D",   // encodeURIComponent
+            "p@ss%20w/%C3%B6+r'd%3C&%3E~*=",             // encodeURI
+            "p%40ss%20w%2F%C3%B6+r'd%3C&%3E~*%3D",       // URL.password
+            "p@ss%20w/%C3%B6+r%27d%3C&%3E~*=",           // URL.search
+            "p@ss%20w/%C3%B6+r'd%3C&%3E~*=",             // URL.pathname
+            "p%2540ss%2520w%252F%25C3%25B6%252Br'd%253C%2526%253E~*%253D", // encodeURIComponent, twice
+            "p%40ss%20w/%C3%B6%2Br%27d%3C%26%3E~%2A%3D",                   // Python's quote
+            "p%40ss+w%2F%C3%B6%2Br%27d%3C%26%3E~%2A%3D",                   // Python's urlencode
+            r"p@ss w/\xc3\xb6+r'd<&>~*=",                                  // Python's bytes
+            "p@ss w/ö+r&#x27;d&lt;&amp;&gt;~*=",                           // Python's html.escape
+            "7040737320772fc3b62b7227643c263e7e2a3d",                      // hexadecimal
+            "p@ss%20w%2F%C3%B6+r%27d%3C&%3E~%2A=",                         // Go's PathEscape
+            "p%40ss%20w%2F%C3%B6+r%27d%3C&%3E~%2A=",                       // Go's UserPassword
+            r"p@ss w/ö+r'd\u003c\u0026\u003e~*=",                          // Go's json.Marshal
+        ] {
+            assert_eq!(redactor.redact(text), "[secret key]", "{text}");
+        }
+
+        // The header for the users `a`, `ab` and `abc`.
+        for header in [
+            "YTpwQHNzIHcvw7YrcidkPCY+fio9",
+            "YWI6cEBzcyB3L8O2K3InZDwmPn4qPQ==",
+            "YWJjOnBAc3Mgdy/DtityJ2Q8Jj5+Kj0=",
+        ] {
+            let rest = redactor.redact(header).replace("[secret key]", "");
+            assert!(rest.len() <= 10, "{header}: {rest}");
+        }
+    }
+
+    #[test]
+    fn a_short_secret_is_redacted_as_a_whole_word() {
+        let redactor = Redactor::new([("pin", "1234\n"), ("pw", "secret"), ("tiny", "abc")]);
+        for (text, expected) in [
+            ("1234 01234 12345 abc", "[secret pin] 01234 12345 abc"),
+            (
+                r"?pin=1234&u=pin%3D1234\n1234",
+                r"?pin=[secret pin]&u=pin%3D[secret pin]\n[secret pin]",
+            ),
+            ("a secret, no secrets", "a [secret pw], no secrets"),
+        ] {
+            assert_eq!(redactor.redact(text), expected);
+            assert_eq!(redactor.redact(expected), expected);
+        }
+
+        let ids = "912349 ".repeat(2 * MAX_MATCHES);
+        assert_eq!(redactor.redact(&ids), ids);
     }
 
     #[test]
@@ -271,18 +374,19 @@ mod tests {
     }
 
     #[test]
-    fn only_settings_from_references_are_redacted() {
+    fn only_long_settings_from_references_are_redacted() {
         let grants = VersionGrants {
             config: Some(
-                [("url".into(), "postgres://secret".into()), ("mode".into(), "production".into())]
+                [("url", "postgres://secret"), ("mode", "production"), ("level", "info")]
+                    .map(|(name, value)| (name.into(), value.into()))
                     .into(),
             ),
-            config_references: ["url".into()].into(),
+            config_references: ["url".into(), "level".into()].into(),
             ..VersionGrants::default()
         };
         let redactor = Redactor::from_grants(&grants, None);
-        let text = redactor.redact("postgres://secret in production");
-        assert_eq!(text, "[secret url] in production");
-        assert!(Redactor::from_grants(&VersionGrants::default(), None).searcher.is_none());
+        let text = redactor.redact("info: postgres://secret in production");
+        assert_eq!(text, "info: [secret url] in production");
+        assert_eq!(Redactor::from_grants(&VersionGrants::default(), None).max_secret_len(), 0);
     }
 }

@@ -144,7 +144,7 @@ fn names_and_values_beyond_the_limits_are_refused() {
     refuse(&["settings", "set", "fixed", "x"], "", "belongs to the operator's grants");
     refuse(&["secrets", "set", "fixed"], SECRET, "belongs to the operator's grants");
     refuse(&["settings", "set", "1st", "x"], "", "invalid name");
-    refuse(&["secrets", "set", "pin"], "1234", "at least 8 bytes");
+    refuse(&["secrets", "set", "pin"], "123", "at least 4 bytes");
     refuse(&["secrets", "set", "token"], SECRET, "host.secrets_key");
     refuse(&["secrets", "unset", "a"], "", "has no secret");
 

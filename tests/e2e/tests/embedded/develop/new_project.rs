@@ -65,6 +65,10 @@ fn a_new_javascript_project_builds_and_runs() {
     assert!(printed.starts_with("created orders.wasm"), "{printed}");
     assert!(printed.ends_with("\nack\n") && !printed.contains("compiling"), "{printed}");
 
+    // Notepad and PowerShell may begin a file with a byte order mark.
+    let manifest = fs::read_to_string(env.path("orders/package.json")).unwrap();
+    fs::write(env.path("orders/package.json"), format!("\u{feff}{manifest}")).unwrap();
+
     // An import with a computed name makes the build bundle a folder's files, but not the hidden
     // ones.
     fs::create_dir(env.path("orders/stages")).unwrap();

@@ -8,4 +8,5 @@ pub(crate) mod kill;
 pub(crate) mod leaks;
 pub(crate) mod reload;
 pub(crate) mod shutdown;
+pub(crate) mod text;
 pub(crate) mod upgrades;
