@@ -13,89 +13,13 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::decide::RejectionCause;
+pub use crate::header_names as names;
+pub use crate::host_headers::is_dead_letter;
+use crate::host_headers::{
+    is_redriven, make_room_for_rejection, remove_redrive_headers, without_rejection,
+};
 use crate::message::TYPE_HEADER;
 use crate::{Count, Headers, Message, Reason, Timestamp};
-
-/// The names of the rejection metadata. They are the same on every broker. `publish` refuses
-/// headers with these names.
-pub mod names {
-    /// The original's queue or topic, as configured. On Pub/Sub, the subscription if its topic is
-    /// unknown.
-    pub const ORIGINAL_TOPIC: &str = "originalTopic";
-    /// The original's type. It comes from the header [`BRIGHTER_TYPE`], or else `type`, or else
-    /// [`AMQP_TYPE`]. Empty if the original has none of them.
-    pub const ORIGINAL_MESSAGE_TYPE: &str = "originalMessageType";
-    /// The reason for the rejection, such as `Unacceptable`. A message with this header is a dead
-    /// letter.
-    pub const REJECTION_REASON: &str = "rejectionReason";
-    /// A [`CauseCode`](super::CauseCode). A handler's own rejection has none.
-    pub const REJECTION_CAUSE: &str = "rejectionCause";
-    /// The *description*: a text from the handler or the host that explains the rejection. Omitted
-    /// if it's empty.
-    pub const REJECTION_MESSAGE: &str = "rejectionMessage";
-    /// The time of the rejection in RFC 3339, UTC.
-    pub const REJECTION_TIMESTAMP: &str = "rejectionTimestamp";
-    /// The original's id.
-    pub const ORIGINAL_MESSAGE_ID: &str = "originalMessageId";
-    /// When the original was published, in RFC 3339. Missing if its broker didn't report that.
-    pub const ORIGINAL_TIMESTAMP: &str = "originalTimestamp";
-    /// `subscription/handler@version`.
-    pub const REJECTED_BY: &str = "rejectedBy";
-    /// The number of deliveries, including the rejected one.
-    pub const DELIVERY_COUNT: &str = "deliveryCount";
-
-    /// All names of the rejection metadata.
-    pub const RESERVED: [&str; 10] = [
-        ORIGINAL_TOPIC,
-        ORIGINAL_MESSAGE_TYPE,
-        REJECTION_REASON,
-        REJECTION_CAUSE,
-        REJECTION_MESSAGE,
-        REJECTION_TIMESTAMP,
-        ORIGINAL_MESSAGE_ID,
-        ORIGINAL_TIMESTAMP,
-        REJECTED_BY,
-        DELIVERY_COUNT,
-    ];
-
-    /// The id that a redriven message had before (D-2).
-    pub const REDRIVEN_FROM: &str = "redrivenFrom";
-    /// The id that a redriven message had before its first redrive.
-    pub const FIRST_MESSAGE_ID: &str = "firstMessageId";
-    /// When a redriven message was first published, in RFC 3339.
-    pub const FIRST_PUBLISHED_AT: &str = "firstPublishedAt";
-    /// How often a message was redriven (D-4).
-    pub const REDRIVE_COUNT: &str = "redriveCount";
-    /// When and why a redriven message was first rejected.
-    pub const FIRST_REJECTION: &str = "firstRejection";
-
-    /// The history of a message's redrives. A redriven message carries these headers only so that
-    /// its dead letter has them if it is rejected again. Its handler doesn't see them.
-    pub const HISTORY: [&str; 2] = [REDRIVE_COUNT, FIRST_REJECTION];
-
-    /// Identifies a message that a handler has published. If the message is published again, for
-    /// example after a crash, it has the same value, so that readers can drop the repeat.
-    pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
-
-    /// The attribute with the type of a message from Brighter (a messaging library for .NET), such
-    /// as `MT_EVENT`.
-    pub const BRIGHTER_TYPE: &str = "message-type";
-    /// AMQP's property `type`.
-    pub const AMQP_TYPE: &str = "amqp-type";
-    /// Describes the AMQP data types of a message from RabbitMQ, so that its dead letter can be
-    /// published with the same types. Handlers don't see this header.
-    pub const AMQP_ORIGINAL: &str = "pumphouse-amqp";
-
-    /// Pub/Sub adds attributes with this prefix when it dead-letters a message itself. One of these
-    /// attributes is a delivery counter.
-    pub const MOVED_PREFIX: &str = "CloudPubSubDeadLetterSource";
-
-    /// The names that brokers and their clients use for delivery counters. A header with such a
-    /// name is a stale count, left over from an earlier delivery. It is never read, shown to a
-    /// handler or published (C-6).
-    pub const COUNTERS: [&str; 3] =
-        ["ApproximateReceiveCount", "googclient_deliveryattempt", "RECONSUME_TIME"];
-}
 
 /// Marks the end of a shortened text.
 const ELLIPSIS: &str = "…";
@@ -294,13 +218,6 @@ pub fn clean(text: &str) -> String {
     text.replace(is_refused, "\u{fffd}")
 }
 
-/// Whether these are the headers of a dead letter. Trust the answer only on a source that is meant
-/// to hold dead letters. On other sources, any sender could have set the header (C-7).
-#[must_use]
-pub fn is_dead_letter(headers: &Headers) -> bool {
-    headers.get(names::REJECTION_REASON).is_some()
-}
-
 /// The delivery count in a dead letter's headers. 0 if it's missing or invalid.
 #[must_use]
 pub fn count_in_copy(headers: &Headers) -> Count {
@@ -313,32 +230,35 @@ pub fn rejected_at(headers: &Headers) -> Option<Timestamp> {
     Timestamp::parse(headers.text(names::REJECTION_TIMESTAMP)?)
 }
 
+/// Whether another tool has moved a dead letter back to the source that rejected it (C-7). `origin`
+/// is the name that the host writes into this source's dead letters.
+fn was_moved_back(headers: &Headers, origin: &str) -> bool {
+    is_dead_letter(headers) && headers.text(names::ORIGINAL_TOPIC) == Some(origin)
+}
+
 /// Returns the message as its handler sees it. Clones the message only if it must change.
 ///
 /// Hides the headers that look like a broker's delivery counter (C-6), and the history of redrives.
-/// Also hides the rejection metadata if another tool has moved a dead letter back to the source
-/// that rejected it (C-7). That has happened if the message's `originalTopic` equals `origin`,
-/// which is the name that the host writes into this source's dead letters.
+/// Also hides the rejection metadata of a dead letter that was moved back to `origin` (C-7).
 #[must_use]
 pub fn for_handler(message: &Arc<Message>, origin: &str, reads_dead_letters: bool) -> Arc<Message> {
-    let was_moved_back = !reads_dead_letters
-        && is_dead_letter(&message.headers)
-        && message.headers.text(names::ORIGINAL_TOPIC) == Some(origin);
-    let is_hidden = |name: &str| {
-        names::COUNTERS.contains(&name)
-            || name == names::AMQP_ORIGINAL
-            || (was_moved_back && names::RESERVED.contains(&name))
-            || (!reads_dead_letters
-                && names::HISTORY.contains(&name)
-                && message.headers.get(names::REDRIVEN_FROM).is_some())
-    };
+    let hides_rejection = !reads_dead_letters && was_moved_back(&message.headers, origin);
+    let hides_history = !reads_dead_letters && is_redriven(&message.headers);
+    let is_hidden = |name: &str| names::COUNTERS.contains(&name) || name == names::AMQP_ORIGINAL;
 
     let content_type = content_type_in_headers(message);
-    if content_type.is_none() && !message.headers.iter().any(|(name, _)| is_hidden(name)) {
+    let has_hidden = message.headers.iter().any(|(name, _)| is_hidden(name));
+    if !(hides_rejection || hides_history || has_hidden || content_type.is_some()) {
         return message.clone();
     }
 
     let mut message = Message::clone(message);
+    if hides_rejection {
+        message.headers = without_rejection(&message.headers);
+    }
+    if hides_history {
+        remove_redrive_headers(&mut message.headers, &names::HISTORY);
+    }
     message.headers.retain(|name| !is_hidden(name));
     message.content_type = message.content_type.or(content_type);
     Arc::new(message)
@@ -354,7 +274,7 @@ fn content_type_in_headers(message: &Message) -> Option<String> {
     headers.find_map(|(_, value)| value.as_str()).map(str::to_owned)
 }
 
-/// The headers whose names are reserved. `publish` refuses them.
+/// The headers that have the names of the rejection metadata. `pumphouse publish` refuses them.
 #[must_use]
 pub fn reserved_names(headers: &Headers) -> Vec<&str> {
     headers.iter().map(|(name, _)| name).filter(|name| names::RESERVED.contains(name)).collect()
@@ -374,7 +294,8 @@ pub struct RejectionOrigin<'a> {
 }
 
 /// Makes the copy for a message's rejection destination: the original's headers, body and ordering
-/// key, and the rejection metadata (C-11).
+/// key, and the rejection metadata (C-11). Rejection metadata that the message already has counts
+/// as its sender's, unless it comes from this source.
 #[must_use]
 pub fn to_dead_letter(
     message: &Message,
@@ -383,11 +304,14 @@ pub fn to_dead_letter(
     cause: &RejectionCause,
     origin: RejectionOrigin<'_>,
 ) -> Outgoing {
-    let mut headers = message.headers.clone();
-    headers.retain(|name| !names::RESERVED.contains(&name) && !names::COUNTERS.contains(&name));
+    let mut headers = match was_moved_back(&message.headers, origin.source) {
+        true => make_room_for_rejection(&without_rejection(&message.headers)),
+        false => make_room_for_rejection(&message.headers),
+    };
+    headers.retain(|name| !names::COUNTERS.contains(&name));
 
     let type_headers = [names::BRIGHTER_TYPE, TYPE_HEADER, names::AMQP_TYPE];
-    let message_type = type_headers.iter().find_map(|name| message.headers.text(name));
+    let message_type = type_headers.iter().find_map(|name| message.headers.text_in_any_case(name));
     let text = |text: &str| shorten(&clean(text), MAX_TEXT);
     let code = match cause {
         RejectionCause::Committed(_) => Some(CauseCode::Committed),

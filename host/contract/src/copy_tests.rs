@@ -113,13 +113,14 @@ fn c_11_a_copy_has_no_metadata_of_an_earlier_rejection() {
     let headers: Headers = [
         ("deliveryCount", "99"),
         ("rejectionReason", "None"),
+        ("originalTopic", "orders"),
         ("googclient_deliveryattempt", "4"),
-        ("own", "x"),
+        ("pumphouse-sent-rejectedBy", "Jane"),
     ]
     .into_iter()
     .collect();
     let copy = rejected(headers);
-    assert_eq!(copy.headers.iter().map(|(n, _)| n).collect::<Vec<_>>(), ["own"]);
+    assert_eq!(copy.headers, [("pumphouse-sent-rejectedBy", "Jane")].into_iter().collect());
     assert_eq!(copy.rejection.expect("metadata").deliveries, 3);
 }
 
@@ -154,7 +155,7 @@ fn c_11_metadata_has_only_characters_that_every_broker_accepts() {
 #[test]
 fn c_7_a_message_with_a_rejection_reason_is_a_copy() {
     let copy: Headers = [("rejectionReason", "None"), ("deliveryCount", "3")].into_iter().collect();
-    let ordinary: Headers = [("deliveryCount", "3")].into_iter().collect();
+    let ordinary: Headers = [("rejectionReason", "out of stock")].into_iter().collect();
     assert!(is_dead_letter(&copy) && !is_dead_letter(&ordinary));
     assert_eq!(count_in_copy(&copy), Count(3));
     for invalid in ["", "-1", "many", "99999999999"] {

@@ -43,6 +43,16 @@ pub struct DeliveryInfo {
     /// The longest delay with which this delivery can be released. On SQS, it shrinks while the
     /// host has the message.
     pub max_delay: Duration,
+    /// The time until the broker's [retention](crate::retention) may delete the message. `None` if
+    /// that is unknown, or if a rejection wouldn't keep the message either.
+    pub expires_in: Option<Duration>,
+}
+
+impl DeliveryInfo {
+    /// Whether the broker may delete the message before this delay ends.
+    pub(crate) fn expires_within(&self, delay: Duration) -> bool {
+        self.expires_in.is_some_and(|left| left <= delay)
+    }
 }
 
 /// Whether the handler gets a message.
@@ -101,6 +111,11 @@ pub enum RejectionCause {
         /// The fault that counted as a deferral, if there was one.
         fault: Option<(FaultKind, String)>,
     },
+    /// The broker's retention could delete the message before its next delivery (S-8).
+    Expiring {
+        /// The fault that counted as a deferral, if there was one.
+        fault: Option<(FaultKind, String)>,
+    },
     /// The call failed, and `on_fault` rejects this kind of fault.
     Fault(FaultKind, String),
     /// The handler's transaction is committed, but its messages can't be published, for this
@@ -137,6 +152,7 @@ impl RejectionCause {
             }
             Self::Budget { fault: Some((_, detail)), .. }
             | Self::Window { fault: Some((_, detail)), .. }
+            | Self::Expiring { fault: Some((_, detail)) }
             | Self::Fault(_, detail) => detail.len(),
             Self::Committed(why) => COMMITTED_ERROR_PREFIX.len() + why.len(),
             _ => return None,
@@ -170,10 +186,11 @@ impl fmt::Display for RejectionCause {
                     f,
                     "retry.window is over: deferred at an age of {age} s, the window is {window} s"
                 )?;
-                match fault {
-                    Some((kind, detail)) => write!(f, "; handler failed ({kind}): {detail}"),
-                    None => Ok(()),
-                }
+                write_fault(f, fault.as_ref())
+            }
+            Self::Expiring { fault } => {
+                f.write_str("the broker's retention could delete it before its next delivery")?;
+                write_fault(f, fault.as_ref())
             }
             Self::Fault(kind, detail) => write!(f, "handler failed ({kind}): {detail}"),
             Self::Committed(why) => {
@@ -190,6 +207,10 @@ impl fmt::Display for RejectionCause {
             }
         }
     }
+}
+
+fn write_fault(f: &mut fmt::Formatter<'_>, fault: Option<&(FaultKind, String)>) -> fmt::Result {
+    fault.map_or(Ok(()), |(kind, detail)| write!(f, "; handler failed ({kind}): {detail}"))
 }
 
 /// Decides whether the handler gets a message.
@@ -220,13 +241,13 @@ pub fn decide(
     policy: &Policy,
     jitter: JitterSample,
 ) -> Decision {
-    match result {
+    let decision = match result {
         Ok(Outcome::Ack) => Decision::Ack,
         Ok(Outcome::Defer(delay)) => defer(*delay, None, delivery, policy, jitter),
         Ok(Outcome::Reject(Rejection { reason, description })) => {
             Decision::Reject(*reason, RejectionCause::Handler(description.clone()))
         }
-        // Neither the message nor its handler caused this fault, so the message is never rejected
+        // Neither the message nor its handler caused this fault, so the message isn't rejected
         // for it, not even at `max_deliveries`.
         Err(fault) if fault.kind.is_host_fault() => Decision::Release {
             delay: short_backoff(delivery, policy, jitter),
@@ -237,6 +258,15 @@ pub fn decide(
             RejectionCause::Fault(fault.kind, fault.detail.clone()),
         ),
         Err(fault) => defer(fault.retry_delay, Some(fault), delivery, policy, jitter),
+    };
+
+    match decision {
+        // This applies to the host's own faults too, because the message would otherwise be lost.
+        Decision::Release { delay, .. } if delivery.expires_within(delay) => {
+            let fault = result.as_ref().err().map(|fault| (fault.kind, fault.detail.clone()));
+            Decision::Reject(Reason::DeliveryError, RejectionCause::Expiring { fault })
+        }
+        decision => decision,
     }
 }
 
@@ -326,6 +356,7 @@ mod tests {
             is_dead_letter: false,
             age: Some(Duration::from_secs(5)),
             max_delay: Duration::from_secs(43_200),
+            expires_in: None,
         }
     }
 

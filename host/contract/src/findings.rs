@@ -130,6 +130,8 @@ pub struct SubscriptionInfo {
     pub deduplicate_ttl: Option<Duration>,
     /// How long the source keeps a message, if known.
     pub retention: Option<Duration>,
+    /// Whether the broker hasn't been asked yet, but will report the source's retention.
+    pub expects_retention: bool,
 }
 
 impl SubscriptionInfo {
@@ -245,8 +247,11 @@ fn reads_dead_letters(info: &SubscriptionInfo, all: &[SubscriptionInfo]) -> Opti
 }
 
 fn unbounded(info: &SubscriptionInfo) -> Option<String> {
-    let bounded =
-        info.budget != Budget::Unlimited || info.window.is_some() || info.native_limit.is_some();
+    let bounded = info.budget != Budget::Unlimited
+        || info.window.is_some()
+        || info.native_limit.is_some()
+        || info.retention.is_some()
+        || info.expects_retention;
     (!bounded).then(|| {
         format!(
             "subscription `{}` retries without a limit: set max_deliveries, retry.window or both",
@@ -297,8 +302,8 @@ fn max_deliveries(info: &SubscriptionInfo) -> Option<u32> {
     [budget, info.native_limit].into_iter().flatten().min()
 }
 
-/// How long after its first delivery a message can come back. `None` if nothing limits the retries,
-/// which `unbounded` reports.
+/// How long after its first delivery a message can come back. `None` if no setting limits the
+/// retries.
 fn redelivery_time(info: &SubscriptionInfo) -> Option<Duration> {
     let backoff = Backoff { base: info.backoff, max: info.max_backoff, jitter: Jitter::None };
     let by_budget = max_deliveries(info).map(|deliveries| {

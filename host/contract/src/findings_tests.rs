@@ -29,6 +29,7 @@ fn valid(name: &str) -> SubscriptionInfo {
         publishes_to: Vec::new(),
         deduplicate_ttl: None,
         retention: None,
+        expects_retention: false,
     }
 }
 

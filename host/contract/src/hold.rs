@@ -20,8 +20,8 @@ pub const MAX_FREE_RETRY_AGE: Duration = Duration::from_hours(1);
 /// Whether the host keeps a deferred message, and calls the handler with it again when the hold
 /// ends. Such a retry is free: the broker doesn't deliver the message again, so it doesn't count
 /// towards `max_deliveries`. There is no free retry if the message is older than
-/// `MAX_FREE_RETRY_AGE` or `retry.window`, or if the handler has deferred it for longer than the
-/// hold.
+/// `MAX_FREE_RETRY_AGE` or `retry.window`, if the handler has deferred it for longer than the hold,
+/// or if the broker may delete it meanwhile.
 #[must_use]
 pub fn should_retry_after_hold(
     result: &Result<Outcome, Fault>,
@@ -32,5 +32,7 @@ pub fn should_retry_after_hold(
     let Ok(Outcome::Defer(delay)) = result else { return false };
     let max_age = policy.window.unwrap_or(Duration::MAX).min(MAX_FREE_RETRY_AGE);
 
-    delay.unwrap_or_default() <= hold && delivery.age.unwrap_or_default() < max_age
+    delay.unwrap_or_default() <= hold
+        && delivery.age.unwrap_or_default() < max_age
+        && !delivery.expires_within(hold)
 }

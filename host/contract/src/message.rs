@@ -96,12 +96,18 @@ impl Headers {
         self.get(name).and_then(HeaderValue::as_str)
     }
 
-    /// Like [`text`](Self::text), for a standard header that senders write in any case. Prefers
-    /// the exact name.
+    /// Like [`get`](Self::get), but ignores the case of ASCII letters. Prefers the exact name. Use
+    /// it for every header that a sender writes, because senders' libraries change the case.
+    #[must_use]
+    pub fn get_in_any_case(&self, name: &str) -> Option<&HeaderValue> {
+        let in_other_case = || self.iter().find(|(other, _)| other.eq_ignore_ascii_case(name));
+        self.get(name).or_else(|| Some(in_other_case()?.1))
+    }
+
+    /// Like [`get_in_any_case`](Self::get_in_any_case), if the value is a text or a number.
     #[must_use]
     pub fn text_in_any_case(&self, name: &str) -> Option<&str> {
-        let in_other_case = || self.iter().find(|(other, _)| other.eq_ignore_ascii_case(name));
-        self.text(name).or_else(|| in_other_case()?.1.as_str())
+        self.get_in_any_case(name).and_then(HeaderValue::as_str)
     }
 
     /// Adds a header and removes others with the same name.

@@ -69,6 +69,12 @@ impl Reason {
         }
     }
 
+    /// Reverses [`wire_name`](Self::wire_name).
+    #[must_use]
+    pub fn from_wire_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|reason| reason.wire_name() == name)
+    }
+
     /// The name in metrics and logs.
     #[must_use]
     pub fn label(self) -> &'static str {

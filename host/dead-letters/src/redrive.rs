@@ -452,7 +452,7 @@ fn check_publishing(target: &Target, pump: &Pump, message: &Message) -> Result<(
     };
     let key = binding.deduplicate.as_ref().map(|settings| &settings.key);
     let may_be_duplicate = match key {
-        Some(DeduplicationKey::Header(name)) => message.headers.get(name).is_some(),
+        Some(DeduplicationKey::Header(name)) => message.headers.get_in_any_case(name).is_some(),
         _ => false,
     };
 

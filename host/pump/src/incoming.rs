@@ -11,8 +11,8 @@ use std::time::Duration;
 use pumphouse_contract::copy::count_in_copy;
 use pumphouse_contract::lambda::LambdaMetadata;
 use pumphouse_contract::{
-    BrokerCount, Count, Delivery, DeliveryInfo, JitterSample, Message, Mono, TraceContext,
-    estimate_age, full_backoff, short_backoff,
+    BrokerCount, Count, Delivery, DeliveryInfo, JitterSample, Message, Mono, Reason, TraceContext,
+    estimate_age, full_backoff, retention, short_backoff,
 };
 use tracing::Span;
 
@@ -120,7 +120,19 @@ impl<'a> Incoming<'a> {
             is_dead_letter: self.is_dead_letter,
             age: Some(age),
             max_delay,
+            expires_in: self.expires_in(age),
         }
+    }
+
+    /// The time until the source's retention may delete the message (S-8). If the message has no
+    /// time, its `age` since the first delivery is the best estimate.
+    fn expires_in(&self, age: Duration) -> Option<Duration> {
+        let Subscription { retention, sinks, clock, .. } = self.subscription;
+        let retention = (*retention.lock())?;
+        let can_be_kept = !self.is_redriven() && sinks.for_reason(Reason::DeliveryError).is_some();
+
+        let age = self.message.published_at.map_or(age, |time| clock.wall().since(time));
+        can_be_kept.then(|| retention::expires_in(retention, age))
     }
 
     /// The subscription's usual delay before the next delivery.

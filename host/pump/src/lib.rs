@@ -86,7 +86,7 @@ pub use handover::Handover;
 pub use leases::{LeaseSettings, LeaseTable, LeasedDelivery, Unsettled};
 pub use limits::rate::{CallPermit, RateLimiter};
 pub use limits::shared::SharedLimit;
-pub use outbox::{AddressedMessage, CallOutbox, NamedSinks, is_host_metadata};
+pub use outbox::{AddressedMessage, CallOutbox, NamedSinks};
 pub use pump::{Pump, Stopped};
 pub use record::tail::Tail;
 pub use redrive::{Recipients, RedriveError};

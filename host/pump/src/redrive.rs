@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::copy::names;
+use pumphouse_contract::host_headers::redrive_header;
 use pumphouse_contract::routing::{BindingState, MessageKey};
 use pumphouse_contract::{Decision, LeaseBudget, Message, RejectionCause};
 use tokio::time::{sleep, timeout};
@@ -113,7 +114,7 @@ pub(crate) async fn redrive(
 /// `Unfinished`, it uses the original's id, because the list was written under that id before the
 /// message became a dead letter.
 fn key_of(context: &Context, message: &Message, to: Recipients<'_>) -> MessageKey {
-    let id = match (to, message.headers.text(names::REDRIVEN_FROM)) {
+    let id = match (to, redrive_header(&message.headers, names::REDRIVEN_FROM)) {
         (Recipients::Unfinished, Some(original_id)) => original_id,
         (Recipients::Named { id, .. }, _) => id,
         _ => &message.id,

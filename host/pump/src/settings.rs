@@ -95,12 +95,19 @@ pub struct EffectGrants {
 pub struct Deduplicate {
     /// Where keys are locked, and handled messages are marked. Unused with `grants.database`.
     pub store: Arc<dyn KeyStore>,
-    /// `tenant/subscription/handler`.
+    /// `tenant/subscription/handler`, with the subscription's [first name](Self::first_name).
     pub scope: Arc<str>,
     /// What identifies duplicates.
     pub key: DeduplicationKey,
     /// How long a mark lasts.
     pub ttl: Duration,
+}
+
+impl Deduplicate {
+    /// The name that the subscription had before any rename.
+    pub(crate) fn first_name(&self) -> Option<&str> {
+        self.scope.split('/').nth(1)
+    }
 }
 
 /// Records the calls of suspect messages. A message is suspect if it was delivered more often than
@@ -196,6 +203,8 @@ pub struct Subscription {
     pub source_name: Arc<str>,
     /// Where messages come from.
     pub source: Arc<dyn Source>,
+    /// The source's retention, if the broker has reported one. It can change while the pump runs.
+    pub retention: Arc<parking_lot::Mutex<Option<Duration>>>,
     /// Its handlers, in the order in which a message gets to them. They have the same tenant.
     pub bindings: Vec<BindingSettings>,
     /// What happens if a message has several bindings, or none.

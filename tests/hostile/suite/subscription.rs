@@ -75,6 +75,7 @@ impl TestSubscription {
             limits: Vec::new(),
             rate_limiters: Vec::new(),
             on_hold: None,
+            retention: Arc::default(),
             tail: Arc::default(),
             observer: Arc::new(NoObserver),
             tracer: None,

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use pumphouse_contract::copy::{names, shorten};
 use pumphouse_contract::{
-    HeaderValue, Message, Outgoing, RejectionMetadata, TextError, text_error,
+    HeaderValue, Message, Outgoing, Reason, RejectionMetadata, TextError, host_headers, text_error,
 };
 use sha2::{Digest, Sha256};
 
@@ -147,7 +147,8 @@ impl AttributeRules {
         is_body_intact: bool,
     ) -> Message {
         let mut packed = Packed::default();
-        if is_body_intact && attributes.contains_key(names::REJECTION_REASON) {
+        let reason = attributes.get(names::REJECTION_REASON);
+        if is_body_intact && reason.is_some_and(|it| Reason::from_wire_name(it).is_some()) {
             packed = self.take_packed(&mut attributes, &mut body).unwrap_or_default();
             if self.drops_empty_values {
                 attributes.entry(names::ORIGINAL_MESSAGE_TYPE.to_owned()).or_default();
@@ -372,10 +373,10 @@ pub fn metadata_to_send(message: &Outgoing) -> Option<&RejectionMetadata> {
 
 /// Whether this message is a dead letter that a redrive returns to its source. Such a message has
 /// its original sender's properties, so it may keep even those that a handler isn't allowed to set.
-/// A handler can't forge the header that marks a redrive (P-6).
+/// A handler can't forge the headers that mark a redrive (P-6).
 #[must_use]
 pub fn is_redriven(message: &Outgoing) -> bool {
-    message.rejection.is_none() && message.headers.get(names::REDRIVEN_FROM).is_some()
+    message.rejection.is_none() && host_headers::is_redriven(&message.headers)
 }
 
 /// A replacement for an ordering key or an id that the broker would refuse: its SHA-256 in

@@ -52,6 +52,8 @@ pub struct BrokerInfo {
     /// Whether the broker reports how many messages wait in a source. The host asks for that number
     /// through `Sink::depth` of the source's `publisher`.
     pub reports_depth: bool,
+    /// Whether the broker normally deletes old messages, and reports after what time (S-8).
+    pub reports_retention: bool,
     /// Whether a removed message stays readable for other programs, because the broker is a log.
     pub keeps_removed_messages: bool,
     /// For how long the broker may keep answering receives with no messages, although some are
@@ -77,6 +79,7 @@ impl BrokerInfo {
             rejection_route: None,
             reports_first_delivery: false,
             reports_depth: false,
+            reports_retention: false,
             keeps_removed_messages: false,
             max_silence: Duration::from_secs(2),
             log_filter: "",

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use pumphouse_contract::copy::{SHORT_DESCRIPTION, names, shorten};
+use pumphouse_contract::copy::{SHORT_DESCRIPTION, shorten};
+use pumphouse_contract::host_headers::is_redriven;
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
 use pumphouse_contract::{Headers, Message, Outgoing, TextError, text_error};
 
@@ -95,10 +96,9 @@ impl QueueSink {
 }
 
 fn admission_of(outgoing: &Outgoing) -> Admission {
-    // A full queue still accepts a redriven message, which we recognize by a header. But any sender
-    // could set that header. So require a deduplication id too, which only the host can set.
-    let is_redriven =
-        outgoing.deduplication_id.is_some() && outgoing.headers.get(names::REDRIVEN_FROM).is_some();
+    // A full queue still accepts a redriven message, which we recognize by its headers. But any sender
+    // could set those. So require a deduplication id too, which only the host can set.
+    let is_redriven = outgoing.deduplication_id.is_some() && is_redriven(&outgoing.headers);
     match &outgoing.rejection {
         Some(rejection) if rejection.message.len() > SHORT_DESCRIPTION => Admission::LongCopy,
         Some(_) => Admission::Replacement,

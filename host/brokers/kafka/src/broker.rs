@@ -38,6 +38,7 @@ impl Broker for KafkaBroker {
             sink_keys: &["topic"],
             reader_noun: "group",
             reports_depth: true,
+            reports_retention: true,
             keeps_removed_messages: true,
             max_silence: Duration::ZERO,
             // Silences the crate `rdkafka`. It logs an error when a failed client is dropped,

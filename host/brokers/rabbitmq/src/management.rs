@@ -31,8 +31,8 @@ pub(crate) struct Queue {
     pub(crate) consumer_timeout: Option<Duration>,
     /// Whether it has a length limit, and makes room by removing its oldest message.
     pub(crate) drops_oldest: bool,
-    /// Whether its messages expire.
-    pub(crate) has_ttl: bool,
+    /// The time after which its messages expire.
+    pub(crate) ttl: Option<Duration>,
     pub(crate) lifetime: Lifetime,
     /// Whether the queue keeps a dead letter until the dead-letter queue has confirmed it.
     /// Otherwise, a failure during the move can lose the message.
@@ -126,6 +126,7 @@ fn to_queue(queue: Value<'_>, policy: &Policy) -> Result<Queue, Error> {
         limits.min_by_key(|limit: &i64| limit.cast_unsigned())
     };
     let has = |key| limit(key).is_some();
+    let duration = |key| limit(key)?.try_into().ok().map(Duration::from_millis);
     // For settings that aren't limits, the argument overrides the policy. The exception is a quorum
     // queue's `overflow`, for which the policy wins.
     let text = |key| argument(key).text().or(policy.text(key));
@@ -155,11 +156,9 @@ fn to_queue(queue: Value<'_>, policy: &Policy) -> Result<Queue, Error> {
             exchange: exchange.to_owned(),
             routing_key: text("dead-letter-routing-key").unwrap_or_default().to_owned(),
         }),
-        consumer_timeout: limit("consumer-timeout")
-            .and_then(|millis| millis.try_into().ok())
-            .map(Duration::from_millis),
+        consumer_timeout: duration("consumer-timeout"),
         drops_oldest: (has("max-length") || has("max-length-bytes")) && !rejects_when_full,
-        has_ttl: has("message-ttl"),
+        ttl: duration("message-ttl"),
         lifetime,
         confirms_moves: kind == Kind::Quorum
             && rejects_when_full

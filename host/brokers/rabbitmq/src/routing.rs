@@ -71,7 +71,7 @@ pub(crate) async fn leads_to(client: &Client, route: &Route, source: &str) -> Re
 
             let queue = none_if_missing(management::get_queue(client, &name).await)?;
             if let Some(mut next) =
-                queue.filter(|it| it.has_ttl).and_then(|it| it.dead_letter_route)
+                queue.filter(|it| it.ttl.is_some()).and_then(|it| it.dead_letter_route)
             {
                 if next.routing_key.is_empty() {
                     next.routing_key.clone_from(&route.routing_key);

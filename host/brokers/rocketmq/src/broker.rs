@@ -47,6 +47,7 @@ impl Broker for RocketmqBroker {
             // The group's lag isn't the number of waiting messages. Receiving from a normal topic
             // advances the group's offset, so the lag omits deferred messages.
             reports_depth: false,
+            reports_retention: true,
             // Silence the client library. It logs two errors for every failed request, which makes
             // about a dozen per second while a broker is unavailable. Use
             // `RUST_LOG=info,rocketmq=info` to see them.

@@ -35,6 +35,7 @@ impl Broker for SqsBroker {
             ordering_advice: "use a FIFO queue, whose name ends in `.fifo`",
             reports_first_delivery: true,
             reports_depth: true,
+            reports_retention: true,
             ..BrokerInfo::new("sqs")
         }
     }

@@ -2,7 +2,7 @@
 //! letters and deduplication. Shows each finding at the key that causes it. The checks are the
 //! rules F-1 to F-7 in `docs/how-it-works/rules.md`.
 
-use pumphouse_broker_common::SinkConfig;
+use pumphouse_broker_common::{Provision, SinkConfig};
 use pumphouse_contract::{Rule, Severity, SubscriptionInfo, review};
 use pumphouse_reader::{Code, Problem, Report, join};
 
@@ -38,7 +38,8 @@ fn to_facts(
     addresses: &Addresses<'_>,
 ) -> SubscriptionInfo {
     let resolve = |sink: &SinkConfig| addresses.resolve(&sink.endpoint);
-    let counting_advice = subscription.source.endpoint.broker().counting_advice;
+    let source = &subscription.source.endpoint;
+    let counting_advice = source.broker().counting_advice;
 
     SubscriptionInfo {
         name: subscription.name.clone(),
@@ -59,6 +60,8 @@ fn to_facts(
         publishes_to: subscription.publishes_to().map(|it| addresses.resolve(it)).collect(),
         deduplicate_ttl: subscription.deduplicate.as_ref().map(|deduplicate| deduplicate.ttl),
         retention: None,
+        expects_retention: source.broker().reports_retention
+            && source.provision != Provision::Assume,
     }
 }
 

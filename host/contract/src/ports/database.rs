@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::TextError;
 use crate::future::BoxFuture;
+use crate::scopes::Scopes;
 use crate::store::IdHash;
 
 /// Reads a database's URL, or says why it can't. May block. The error never contains the URL, which
@@ -177,6 +178,11 @@ pub trait Database: Send + Sync {
     /// # Errors
     /// The database is unavailable.
     fn check(&self, needs_marks: bool) -> BoxFuture<'_, Result<(), DatabaseUnavailable>>;
+
+    /// The records of its marks' scopes. With `None`, the host's store keeps them.
+    fn scopes(&self) -> Option<&dyn Scopes> {
+        None
+    }
 
     /// Who begins and ends transactions.
     fn transactions(&self) -> TransactionMode {

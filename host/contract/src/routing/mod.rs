@@ -17,7 +17,7 @@ use sha2::{Digest, Sha256};
 
 pub use self::condition::{Field, MessageCondition, MessageFields};
 use crate::Message;
-use crate::copy::names;
+use crate::host_headers::survives_redrive;
 use crate::ports::Action;
 use crate::store::StoreResult;
 
@@ -96,7 +96,8 @@ impl MessageKey {
     #[must_use]
     pub fn new(scope: Arc<str>, id: &str, message: &Message) -> Self {
         // Brokers may change the order of the headers.
-        let mut headers = Vec::from_iter(message.headers.iter().filter(|it| is_from_sender(it.0)));
+        let mut headers =
+            Vec::from_iter(message.headers.iter().filter(|it| survives_redrive(it.0)));
         headers.sort_by_key(|(name, _)| *name);
 
         let ordering_key = message.ordering_key.as_deref().unwrap_or_default();
@@ -110,13 +111,6 @@ impl MessageKey {
         }
         Self { scope, hash: digest.finalize().first_chunk().copied().unwrap_or_default() }
     }
-}
-
-/// False for the headers that a redrive adds or removes.
-fn is_from_sender(header: &str) -> bool {
-    let added = [names::REDRIVEN_FROM, names::FIRST_MESSAGE_ID, names::FIRST_PUBLISHED_AT];
-    let changed = [&added[..], &names::HISTORY, &names::RESERVED, &names::COUNTERS];
-    !changed.iter().any(|names| names.contains(&header)) && !header.starts_with(names::MOVED_PREFIX)
 }
 
 /// Remembers the states of a message's bindings between its deliveries.

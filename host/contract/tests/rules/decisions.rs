@@ -70,6 +70,7 @@ fn delivery() -> impl Strategy<Value = DeliveryInfo> {
             is_dead_letter,
             age,
             max_delay,
+            expires_in: None,
         },
     )
 }

@@ -9,7 +9,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::copy::{is_dead_letter, names};
+use pumphouse_contract::host_headers::{is_dead_letter, is_redriven};
 use pumphouse_contract::ports::{
     Action, Ordering, ReceiveError, ReceiveRequest, SettleFailure, Source,
 };
@@ -182,7 +182,7 @@ impl<'a> Reader<'a> {
         // it, so it gets the current time, and is skipped.
         let is_undated = message.published_at.is_none()
             && !is_dead_letter(&message.headers)
-            && message.headers.text(names::REDRIVE_COUNT).is_none();
+            && !is_redriven(&message.headers);
         let latest = if is_undated { self.job_started_at } else { self.context.clock.wall() };
 
         let moved_from = delivery.moved_from.clone();

@@ -85,6 +85,7 @@ impl Host {
             limits: Vec::new(),
             rate_limiters: Vec::new(),
             on_hold: None,
+            retention: Arc::default(),
             tail: Arc::default(),
             observer: Arc::new(NoObserver),
             tracer: None,

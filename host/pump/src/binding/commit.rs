@@ -329,7 +329,14 @@ impl Committer {
         } else {
             format!("{key} {}", original_id.0).into()
         };
-        self.publisher.new_outbox(incoming.message.clone(), &identity)
+        let outbox = self.publisher.new_outbox(incoming.message.clone(), &identity);
+
+        let settings = self.settings.deduplicate.as_ref();
+        match settings.and_then(|it| deduplicate::key_in_header(it, incoming.message)) {
+            // `deduplicate` has already said which messages are copies of each other.
+            Some(_) => outbox.ignoring_forwarded_key(),
+            None => outbox,
+        }
     }
 }
 

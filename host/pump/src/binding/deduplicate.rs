@@ -8,15 +8,15 @@
 
 use std::borrow::Cow;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use pumphouse_contract::Message;
 use pumphouse_contract::copy::names;
+use pumphouse_contract::host_headers::redrive_header;
 use pumphouse_contract::ordering_key::abbreviate;
 use pumphouse_contract::ports::Mark;
 use pumphouse_contract::store::{IdHash, Key, KeyKind};
 
 use crate::incoming::Incoming;
+use crate::outbox::key_in;
 use crate::settings::{BindingSettings, Deduplicate, DeduplicationKey};
 
 /// Returns the name of the header that `deduplicate.key` names, if the message lacks that header.
@@ -66,18 +66,17 @@ fn id_at_source<'a>(incoming: &Incoming<'a>) -> &'a str {
     // an earlier id, but can't be trusted even after a redrive: a sender can set it, and a redrive
     // keeps the sender's value.
     let message = incoming.message;
-    let old_id = incoming.is_redriven().then(|| message.headers.text(names::REDRIVEN_FROM));
+    let old_id =
+        incoming.is_redriven().then(|| redrive_header(&message.headers, names::REDRIVEN_FROM));
     old_id.flatten().unwrap_or(&message.id)
 }
 
 /// The value of the header that `deduplicate.key` names. `None` if the key isn't a header, or if
-/// the header is missing or empty. A binary value is encoded as base64, as the handler sees it.
+/// the header is missing or empty.
 pub(super) fn key_in_header<'a>(
     settings: &Deduplicate,
     message: &'a Message,
 ) -> Option<Cow<'a, str>> {
     let DeduplicationKey::Header(name) = &settings.key else { return None };
-    // An empty header would make unrelated messages duplicates of each other.
-    let value = message.headers.get(name).filter(|value| !value.is_empty())?;
-    Some(value.as_str().map_or_else(|| BASE64.encode(value.as_bytes()).into(), Cow::from))
+    key_in(&message.headers, name)
 }

@@ -17,7 +17,7 @@ use tokio::time::sleep;
 use crate::effects::pending::{PendingMessages, send};
 use crate::health::{Dependency, Health, OUTAGE_RETRY_DELAY};
 use crate::outbox::{AddressedMessage, CallOutbox, NamedSinks};
-use crate::settings::{BindingSettings, Subscription};
+use crate::settings::{BindingSettings, Deduplicate, Subscription};
 
 /// Why some messages aren't confirmed.
 pub(super) enum PublishFailure {
@@ -35,7 +35,7 @@ pub(super) struct Publisher {
     observer: Arc<dyn Observer>,
     destinations: Arc<NamedSinks>,
     /// `subscription/handler`. It goes into each `idempotency-key`, so that different subscriptions
-    /// and handlers never produce the same key.
+    /// and handlers never produce the same key. With `deduplicate`, a rename doesn't change it.
     scope: String,
     health: Arc<Health>,
     /// For each unavailable destination, the message that failed last.
@@ -51,8 +51,9 @@ impl Publisher {
         health: &Arc<Health>,
     ) -> Self {
         let handler = binding.handler_name();
+        let first_name = binding.deduplicate.as_ref().and_then(Deduplicate::first_name);
         Self {
-            scope: format!("{}/{handler}", subscription.name),
+            scope: format!("{}/{handler}", first_name.unwrap_or(&subscription.name)),
             handler,
             observer: binding.observer.clone(),
             destinations: Arc::new(binding.grants.destinations.clone()),

@@ -2,9 +2,17 @@
 //!
 //! Codes such as P-6 refer to `docs/how-it-works/rules.md`.
 
+use std::borrow::Cow;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use pumphouse_contract::copy::names;
+use pumphouse_contract::host_headers::{
+    is_dead_letter, is_internal, is_redriven, is_reserved, remove_redrive_headers,
+    without_rejection,
+};
 use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT, TRACESTATE};
-use pumphouse_contract::{Headers, Outgoing, TraceContext, is_content_type};
+use pumphouse_contract::{HeaderValue, Headers, Outgoing, TraceContext, is_content_type};
 
 /// The header in which most brokers store a message's media type.
 const CONTENT_TYPE: &str = "content-type";
@@ -15,36 +23,79 @@ const JSON: &str = "application/json";
 /// characters.
 const MAX_TRACESTATE_LEN: usize = 512;
 
-/// The host's header names that are in none of the lists of [`names`]. If a broker allows only a
-/// few headers, the host packs several of a dead letter's headers into one, called `pumphouse`.
-const OTHER_NAMES: [&str; 5] = [
-    names::REDRIVEN_FROM,
-    names::FIRST_MESSAGE_ID,
-    names::FIRST_PUBLISHED_AT,
-    names::IDEMPOTENCY_KEY,
-    "pumphouse",
-];
-/// The prefixes of the headers that the host adds when it publishes, and of those that Pub/Sub adds
-/// to its own dead letters.
-const PREFIXES: [&str; 2] = ["pumphouse-", names::MOVED_PREFIX];
+/// Returns a handler's headers without the host's metadata that it has forwarded from `incoming`.
+/// A header with a reserved name stays if the sender of `incoming` has written it (P-6).
+///
+/// # Errors
+/// A reserved name that the handler has added.
+pub(super) fn without_forwarded_metadata<'a>(
+    headers: &'a Headers,
+    incoming: &Headers,
+) -> Result<Headers, &'a str> {
+    let mut reserved = headers.iter().map(|(name, _)| name).filter(|it| is_reserved(it)).peekable();
+    if reserved.peek().is_none() {
+        return Ok(headers.clone());
+    }
 
-/// Returns the headers without those that imitate the host's metadata. Builds a new list, because
-/// removing entries would keep the old list's capacity, which no memory limit counts.
-pub(super) fn without_host_metadata(headers: &Headers) -> Headers {
-    let kept = headers.iter().filter(|(name, _)| !is_host_metadata(name));
-    kept.map(|(name, value)| (name, value.clone())).collect()
+    let mut sent = without_rejection(incoming);
+    remove_redrive_headers(&mut sent, &names::REDRIVE);
+    let is_sent = |name: &str| sent.get_in_any_case(name).is_some();
+    let is_forwarded = |name: &str| {
+        is_sent(name)
+            || incoming.get_in_any_case(name).is_some()
+            || names::WASI_MESSAGING.contains(&name)
+    };
+    if let Some(added) = reserved.find(|name| !is_forwarded(name)) {
+        return Err(added);
+    }
+
+    let mut headers = without_rejection(headers);
+    headers.retain(|name| !is_reserved(name) || is_sent(name));
+    Ok(headers)
 }
 
-/// Whether a reader could mistake a header with this name for the host's metadata (P-6).
-#[must_use]
-pub fn is_host_metadata(name: &str) -> bool {
-    let lists: [&[&str]; 4] = [&names::RESERVED, &names::HISTORY, &names::COUNTERS, &OTHER_NAMES];
-    let has_prefix = |prefix: &str| {
-        name.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
+/// Returns the headers without those that would make a reader take the message for a dead letter or
+/// a redrive (C-7), or decode it wrongly. Builds a new list, because removing entries would keep
+/// the old list's capacity, which no memory limit counts.
+pub(super) fn without_forgeries(headers: &Headers) -> Headers {
+    let without = |headers: &Headers, is_removed: &dyn Fn(&str) -> bool| -> Headers {
+        let kept = headers.iter().filter(|(name, _)| !is_removed(name));
+        kept.map(|(name, value)| (name, value.clone())).collect()
     };
 
-    lists.into_iter().flatten().any(|reserved| name.eq_ignore_ascii_case(reserved))
-        || PREFIXES.into_iter().any(has_prefix)
+    let headers = without(headers, &is_internal);
+    if is_dead_letter(&headers) || is_redriven(&headers) {
+        return without(&headers, &is_reserved);
+    }
+    headers
+}
+
+/// The value of a header that identifies a message, as a handler sees it. `None` if it is empty,
+/// because unrelated messages would then be duplicates of each other.
+pub(crate) fn key_in<'a>(headers: &'a Headers, name: &str) -> Option<Cow<'a, str>> {
+    headers.get_in_any_case(name).filter(|value| !value.is_empty()).map(to_text)
+}
+
+fn to_text(value: &HeaderValue) -> Cow<'_, str> {
+    value.as_str().map_or_else(|| BASE64.encode(value.as_bytes()).into(), Cow::from)
+}
+
+/// Removes each `idempotency-key` that isn't the handler's own, because it is empty or equals that
+/// of the incoming message. Returns whether there was one of the second kind.
+pub(super) fn remove_forwarded_key(headers: &mut Headers, incoming: &Headers) -> bool {
+    let incoming_key = key_in(incoming, names::IDEMPOTENCY_KEY);
+    let mut was_forwarded = false;
+
+    let kept = headers.iter().filter(|(name, value)| {
+        if !name.eq_ignore_ascii_case(names::IDEMPOTENCY_KEY) {
+            return true;
+        }
+        let is_forwarded = Some(to_text(value)) == incoming_key;
+        was_forwarded |= is_forwarded;
+        !is_forwarded && !value.is_empty()
+    });
+    *headers = kept.map(|(name, value)| (name, value.clone())).collect();
+    was_forwarded
 }
 
 /// Resolves the conflict if the handler has set both `message.content_type` and a header such as
@@ -95,22 +146,22 @@ pub(super) fn continue_trace(
     if TraceContext::of(headers).is_some_and(|own| span.is_none() || Some(own) != received) {
         return;
     }
-    if headers.get(AWS_TRACE_HEADER).is_none()
-        && let Some(xray) = incoming.text(AWS_TRACE_HEADER).filter(|it| can_forward(it))
+    if headers.get_in_any_case(AWS_TRACE_HEADER).is_none()
+        && let Some(xray) = incoming.text_in_any_case(AWS_TRACE_HEADER).filter(|it| can_forward(it))
     {
         headers.set(AWS_TRACE_HEADER, xray);
     }
     let Some(context) = span.copied().or(received) else { return };
 
-    headers.retain(|name| {
-        !name.eq_ignore_ascii_case(TRACEPARENT) && !name.eq_ignore_ascii_case(TRACESTATE)
-    });
+    headers.retain(|name| !name.eq_ignore_ascii_case(TRACEPARENT));
     headers.set(TRACEPARENT, context.to_string());
 
-    if let Some(state) = incoming.text_in_any_case(TRACESTATE)
-        && context.continues(incoming)
-        && can_forward(state)
-    {
+    let state = incoming.text_in_any_case(TRACESTATE);
+    if headers.text_in_any_case(TRACESTATE).is_some_and(|own| Some(own) != state) {
+        return;
+    }
+    headers.retain(|name| !name.eq_ignore_ascii_case(TRACESTATE));
+    if let Some(state) = state.filter(|state| context.continues(incoming) && can_forward(state)) {
         headers.set(TRACESTATE, state);
     }
 }

@@ -4,6 +4,9 @@ use std::sync::Arc;
 
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::activity::PublishedMessage;
+use pumphouse_contract::copy::names::IDEMPOTENCY_KEY;
+
+use super::headers::key_in;
 
 /// The maximum size of all messages in one outbox.
 pub(crate) const MAX_BYTES: usize = 10 << 20;
@@ -19,9 +22,10 @@ pub struct AddressedMessage {
 
 impl From<&AddressedMessage> for PublishedMessage {
     fn from(AddressedMessage { destination, message }: &AddressedMessage) -> Self {
+        let key = key_in(&message.headers, IDEMPOTENCY_KEY);
         Self {
             destination: destination.clone(),
-            idempotency_key: message.deduplication_id.clone().unwrap_or_default(),
+            idempotency_key: key.unwrap_or_default().into_owned(),
             body_bytes: message.body.len(),
         }
     }

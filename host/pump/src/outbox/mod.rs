@@ -1,9 +1,8 @@
 //! Collects the messages that a handler publishes during one call.
 //!
-//! The host sends them only if the handler acknowledges. Each gets an *identity*, its
-//! `idempotency-key` header, which stays the same if the call is repeated. With `deduplicate` and a
-//! database, the messages are also saved in the *mark*, the row which records that the incoming
-//! message was handled.
+//! The host sends them only if the handler acknowledges. Each gets an *identity*, which stays the
+//! same if the call is repeated. That is its `idempotency-key` header, unless the handler has set
+//! one. With `deduplicate` and a database, the messages are also saved in the mark.
 //!
 //! Codes such as T-5 refer to `docs/how-it-works/rules.md`.
 
@@ -22,14 +21,14 @@ use pumphouse_contract::ports::{CallMemory, Outbox, OutboxError, Sink};
 use pumphouse_contract::{Message, Outgoing, TextError, TraceContext};
 use sha2::{Digest, Sha256};
 
-pub use self::headers::is_host_metadata;
+pub(crate) use self::headers::key_in;
 pub use self::message::AddressedMessage;
 pub(crate) use self::message::MAX_BYTES;
 
 const MAX_MESSAGES: usize = 1_000;
 /// Counted for each header, because empty ones need memory too.
 const HEADER_OVERHEAD: usize = 32;
-/// Errors shorten an unknown destination's name to this length.
+/// Errors shorten the name of a destination or a header to this length.
 const MAX_NAME_BYTES: usize = 100;
 
 /// The destinations of `grants.publish`, by name.
@@ -42,6 +41,9 @@ pub struct CallOutbox {
     /// An unfinished hash of the input that all identities of this outbox share. Each identity
     /// clones it, and adds its message's position and destination.
     origin: Sha256,
+    /// Replaces `origin` in the header of a message to which the handler has forwarded the incoming
+    /// `idempotency-key`. It depends on that key, so all copies of the incoming message agree.
+    forwarded_origin: Option<Sha256>,
     /// The granted destinations. `None` accepts any name.
     destinations: Option<Arc<NamedSinks>>,
     /// The context of the delivery's span, if traces are on.
@@ -67,12 +69,19 @@ impl Outbox for CallOutbox {
         let key = message.ordering_key.or_else(|| self.incoming.ordering_key.clone());
         message.ordering_key = key.filter(|key| !key.is_empty());
 
+        let incoming = &self.incoming.headers;
+        message.headers = headers::without_forwarded_metadata(&message.headers, incoming)
+            .map_err(|name| refuse_header(destination, name))?;
+        let was_forwarded = headers::remove_forwarded_key(&mut message.headers, incoming);
+        let origin = self.forwarded_origin.as_ref().filter(|_| was_forwarded);
+
         let mut traced = message.clone();
-        headers::continue_trace(&mut traced.headers, &self.incoming.headers, self.trace.get());
+        headers::continue_trace(&mut traced.headers, incoming, self.trace.get());
 
         // If the trace headers make the message too large, add it without them. They come from the
         // sender of the incoming message, who must not be able to make the handler's publish fail.
-        self.insert(destination, traced).or_else(|_| self.insert(destination, message))
+        self.insert(destination, traced, origin)
+            .or_else(|_| self.insert(destination, message, origin))
     }
 
     fn count_in(&self, memory: Arc<dyn CallMemory>) {
@@ -85,14 +94,7 @@ impl CallOutbox {
     #[must_use]
     pub fn for_any_destination(incoming: Arc<Message>) -> Self {
         let origin = hash_of(&[&incoming.id]);
-        Self {
-            incoming,
-            origin,
-            destinations: None,
-            trace: OnceLock::new(),
-            contents: Mutex::default(),
-            memory: OnceLock::new(),
-        }
+        Self { origin, destinations: None, ..Self::new(incoming, "", "", Arc::default()) }
     }
 
     /// An outbox for these destinations. `scope` names the subscription and its handler. `identity`
@@ -105,15 +107,21 @@ impl CallOutbox {
         identity: &str,
         destinations: Arc<NamedSinks>,
     ) -> Self {
-        let origin = hash_of(&[scope, identity]);
+        let key = key_in(&incoming.headers, names::IDEMPOTENCY_KEY);
         Self {
+            origin: hash_of(&[scope, identity]),
+            forwarded_origin: key.map(|key| hash_of(&[scope, names::IDEMPOTENCY_KEY, &key])),
             incoming,
-            origin,
             destinations: Some(destinations),
             trace: OnceLock::new(),
             contents: Mutex::default(),
             memory: OnceLock::new(),
         }
+    }
+
+    /// Derives all keys from the outbox's `identity`, even if the handler forwards the incoming one.
+    pub(crate) fn ignoring_forwarded_key(self) -> Self {
+        Self { forwarded_origin: None, ..self }
     }
 
     /// Sets the trace context that the outgoing messages get as their parent, instead of the
@@ -151,7 +159,8 @@ impl CallOutbox {
     /// same checks as during a call (T-5).
     pub(crate) fn restore(&self, stored: Bytes) -> Result<(), TextError> {
         stored::decode(stored, |destination, message| {
-            self.insert(destination, message).map_err(|error| TextError::new(error.to_string()))
+            self.insert(destination, message, None)
+                .map_err(|error| TextError::new(error.to_string()))
         })
     }
 
@@ -160,20 +169,36 @@ impl CallOutbox {
         let mut positions = BTreeMap::new();
         for AddressedMessage { destination, message } in messages {
             let position = positions.entry(destination.clone()).or_insert(0);
-            set_identity(message, self.identity(destination, *position));
+            let new = identity(&self.origin, destination, *position);
+            let old = message.deduplication_id.replace(new.clone());
+            if message.headers.text(names::IDEMPOTENCY_KEY) == old.as_deref() {
+                message.headers.set(names::IDEMPOTENCY_KEY, new);
+            }
             *position += 1;
         }
     }
 
-    fn insert(&self, destination: &str, mut message: Outgoing) -> Result<(), OutboxError> {
+    /// A message without an `idempotency-key` gets one from `key_origin`, or else its identity.
+    fn insert(
+        &self,
+        destination: &str,
+        mut message: Outgoing,
+        key_origin: Option<&Sha256>,
+    ) -> Result<(), OutboxError> {
         let sink = self.sink(destination)?;
         let mut contents = self.contents.lock();
 
         let position = contents.counts.get(destination).copied().unwrap_or_default();
         message.rejection = None;
-        message.headers = headers::without_host_metadata(&message.headers);
+        message.headers = headers::without_forgeries(&message.headers);
         headers::merge_content_type(&mut message);
-        set_identity(&mut message, self.identity(destination, position));
+        let id = identity(&self.origin, destination, position);
+        if message.headers.get_in_any_case(names::IDEMPOTENCY_KEY).is_none() {
+            let key =
+                key_origin.map_or_else(|| id.clone(), |it| identity(it, destination, position));
+            message.headers.set(names::IDEMPOTENCY_KEY, key);
+        }
+        message.deduplication_id = Some(id);
 
         let bytes = contents.bytes + destination.len() + size_of_message(&message);
         check_limits(contents.messages.len() + 1, bytes).map_err(OutboxError::Refused)?;
@@ -206,21 +231,23 @@ impl CallOutbox {
         let problem = format!("destination `{name}` isn't granted; `grants.publish` has {granted}");
         Err(OutboxError::NotGranted(problem))
     }
-
-    /// The identity of a call's message (P-3). Changing this formula would make the repeats of
-    /// messages look new after an upgrade.
-    fn identity(&self, destination: &str, position: u64) -> String {
-        let hash = self.origin.clone().chain_update(position.to_le_bytes());
-        let hash = hash.chain_update(destination).finalize();
-
-        let start = hash.iter().take(16).fold(0, |start, byte| (start << 8) | u128::from(*byte));
-        format!("{start:032x}")
-    }
 }
 
-fn set_identity(message: &mut Outgoing, identity: String) {
-    message.headers.set(names::IDEMPOTENCY_KEY, identity.as_str());
-    message.deduplication_id = Some(identity);
+/// The identity of a call's message (P-3). Changing this formula would make the repeats of messages
+/// look new after an upgrade.
+fn identity(origin: &Sha256, destination: &str, position: u64) -> String {
+    let hash = origin.clone().chain_update(position.to_le_bytes());
+    let hash = hash.chain_update(destination).finalize();
+
+    let start = hash.iter().take(16).fold(0, |start, byte| (start << 8) | u128::from(*byte));
+    format!("{start:032x}")
+}
+
+fn refuse_header(destination: &str, name: &str) -> OutboxError {
+    let [destination, name] = [destination, name].map(|it| shorten(it, MAX_NAME_BYTES));
+    OutboxError::Refused(format!(
+        "can't publish to `{destination}`: the header {name:?} is reserved for Pumphouse; use another name"
+    ))
 }
 
 fn hash_of(parts: &[&str]) -> Sha256 {

@@ -8,10 +8,11 @@
 use std::time::Duration;
 
 use pumphouse_contract::copy::{rejected_at, shorten};
+use pumphouse_contract::host_headers::without_rejection;
 use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::{Action, Event, Operation, PublishError, Sink, publish_copy};
 use pumphouse_contract::{
-    Outgoing, Reason, RejectionCause, RejectionOrigin, TraceContext, to_dead_letter,
+    Message, Outgoing, Reason, RejectionCause, RejectionOrigin, TraceContext, to_dead_letter,
 };
 use tokio::time::{sleep, timeout};
 use tracing::Instrument;
@@ -155,7 +156,11 @@ impl Rejected<'_> {
             rejected_by: &rejected_by,
             now: subscription.clock.wall(),
         };
-        to_dead_letter(self.incoming.message, self.incoming.count, self.reason, self.cause, origin)
+        let mut message = Message::clone(self.incoming.message);
+        if self.incoming.is_dead_letter {
+            message.headers = without_rejection(&message.headers); // the new metadata replaces it
+        }
+        to_dead_letter(&message, self.incoming.count, self.reason, self.cause, origin)
     }
 
     fn description(&self) -> String {

@@ -7,6 +7,7 @@
 //!
 //! A test whose name starts with `p_4` checks rule P-4 of `docs/how-it-works/rules.md`.
 
+mod headers;
 mod interruptions;
 mod keys;
 
@@ -90,6 +91,9 @@ fn p_4_the_key_and_the_trace_continue_unless_the_handler_sets_its_own() {
     assert_eq!(message.headers.text("traceparent"), Some(PARENT));
     assert_eq!((message.headers.text("tracestate"), message.headers.len()), (Some("a=1"), 3));
 
+    let message = completed(&incoming, with_headers(&[("tracestate", "own=2")]));
+    assert_eq!(message.headers.text("tracestate"), Some("own=2"));
+
     let own = PARENT.replace("0af7", "1111");
     for (key, expected) in [("own", Some("own")), ("", None)] {
         let message = with_headers(&[("traceparent", &own)]);
@@ -125,30 +129,6 @@ fn p_5_a_call_can_publish_only_so_much() {
     let error = outbox.add("events", with_headers(&[("large", &half)])).unwrap_err();
     assert_eq!(error.to_string(), "a call can publish at most 10 MiB, including headers");
     outbox.add("events", Outgoing::default()).unwrap();
-}
-
-#[test]
-fn p_6_the_hosts_metadata_is_removed() {
-    let forged = [
-        "rejectionReason",
-        "REJECTEDBY",
-        "redrivenFrom",
-        "firstMessageId",
-        "redriveCount",
-        "ApproximateReceiveCount",
-        "Idempotency-Key",
-        "pumphouse",
-        "pumphouse-2",
-        "pumphouse-encoding",
-        "CloudPubSubDeadLetterSourceSubscription",
-    ];
-    let headers = forged.into_iter().chain(["type"]).map(|name| (name, "x")).collect();
-
-    let message = completed(&Message::default(), Outgoing { headers, ..Outgoing::default() });
-
-    let identity = message.deduplication_id.unwrap();
-    let expected = [("type", "x"), ("idempotency-key", &identity)];
-    assert_eq!(message.headers, expected.into_iter().collect());
 }
 
 #[tokio::test(start_paused = true)]
@@ -540,17 +520,17 @@ fn replace(stored: &[u8], old: &str, new: &str) -> Bytes {
 }
 
 #[tokio::test(start_paused = true)]
-async fn t_5_a_forged_mark_cannot_choose_metadata_or_an_identity() {
-    let stored = stored(with_headers(&[("rejectedXX", "me")])).await;
+async fn t_5_a_mark_keeps_the_handlers_key_but_cannot_forge_a_dead_letter_or_an_identity() {
+    let key = ("idempotency-key", "order-7");
+    let stored = stored(with_headers(&[key, ("rejectionReasoX", "None")])).await;
     let (ledger, setup) = strict(Has::MarksInDatabase, &[]);
-    ledger.records().marks.insert("a".into(), replace(&stored, "rejectedXX", "rejectedBy"));
+    ledger.records().marks.insert("a".into(), replace(&stored, "ReasoX", "Reason"));
 
     handle(&setup, "a").await;
 
-    assert_eq!(
-        ledger.records().sent[0].headers,
-        [("idempotency-key", FIRST_IDENTITY)].into_iter().collect()
-    );
+    let sent = ledger.records().sent[0].clone();
+    assert_eq!(sent.headers, [key].into_iter().collect());
+    assert_eq!(sent.deduplication_id.as_deref(), Some(FIRST_IDENTITY));
 }
 
 #[tokio::test(start_paused = true)]

@@ -21,5 +21,6 @@ mod linger;
 mod never_lost;
 mod pausing;
 mod pump;
+mod retention;
 mod several_handlers;
 mod state_store;

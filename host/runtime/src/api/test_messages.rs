@@ -10,10 +10,10 @@ use pumphouse_admin::{Published, TestMessageError, TestMessages};
 use pumphouse_config::Subscription;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::copy::names;
+use pumphouse_contract::host_headers;
 use pumphouse_contract::ports::{BoxFuture, PublishError};
 use pumphouse_contract::settings::DeduplicationKey;
 use pumphouse_dead_letters::Publishing;
-use pumphouse_pump::is_host_metadata;
 use tokio::time::timeout;
 
 use crate::subscriptions::active::ActiveConfig;
@@ -80,7 +80,9 @@ impl TestMessages for TestPublisher {
                 .ok_or_else(|| TestMessageError::Unknown(name.to_owned()))?;
 
             let is_reserved = |name: &str| match tenant {
-                Some(_) => is_host_metadata(name),
+                // A handler may pass the key on, and a later stage would then skip a real message.
+                Some(_) if name.eq_ignore_ascii_case(names::IDEMPOTENCY_KEY) => true,
+                Some(_) => host_headers::is_reserved(name),
                 None => names::RESERVED.contains(&name),
             };
             if let Some((name, _)) = message.headers.iter().find(|(name, _)| is_reserved(name)) {
@@ -107,7 +109,7 @@ impl TestMessages for TestPublisher {
 /// the test message's id, which no real message can have.
 fn refuse_deduplication_key(message: &Outgoing, to: &Subscription) -> Result<()> {
     match to.deduplicate.as_ref().map(|it| &it.key) {
-        Some(DeduplicationKey::Header(name)) if message.headers.get(name).is_some() => {
+        Some(DeduplicationKey::Header(name)) if message.headers.get_in_any_case(name).is_some() => {
             Err(TestMessageError::DeduplicationKey(name.clone()))
         }
         _ => Ok(()),

@@ -163,6 +163,11 @@ impl Inspector {
         failures
     }
 
+    /// The source's retention, if it's known.
+    pub(crate) fn retention(&self) -> Option<Duration> {
+        self.source.as_ref()?.retention
+    }
+
     /// The warnings about the known settings.
     pub(crate) fn warnings(&self) -> Vec<Note> {
         let Self { subscription, source, when, .. } = self;

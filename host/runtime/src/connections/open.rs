@@ -80,7 +80,7 @@ pub(crate) async fn open_all(
 }
 
 /// Adds what the broker has reported to `configured`, which describes the subscription from the
-/// configuration alone. The warnings about delivery limits and retention (F-2, F-3 and F-7) are
+/// configuration alone. The warnings about delivery limits and retention (F-2 to F-4, and F-7) are
 /// based on the result.
 ///
 /// Some brokers count deliveries only if the source has a dead-letter policy, and the real policy
@@ -100,6 +100,7 @@ pub(crate) fn with_broker_info(
         uncounted_because: (!counts).then(|| counting_advice.to_owned()),
         advisory_limit: advisory_limit.or(configured.advisory_limit),
         retention: retention.or(configured.retention),
+        expects_retention: false,
         ..configured.clone()
     }
 }

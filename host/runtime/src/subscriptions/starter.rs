@@ -380,6 +380,7 @@ impl Starter {
             source_name: subscription.source.endpoint.name.as_str().into(),
             settings: self.settings(),
             source: endpoints.source,
+            retention: state.retention.clone(),
             bindings,
             routing,
             sinks: self.with_index(endpoints.sinks),

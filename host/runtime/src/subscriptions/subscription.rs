@@ -39,6 +39,8 @@ pub(crate) struct SubscriptionState {
     broker_problem: Mutex<Option<String>>,
     /// The risky and the unverified settings of its source and destinations.
     warnings: Mutex<Vec<String>>,
+    /// The source's retention, as its broker last reported it. The pump reads it too.
+    pub(crate) retention: Arc<Mutex<Option<Duration>>>,
     /// The last measured depth of a source that isn't embedded.
     source_depth: Mutex<Option<u64>>,
     pub(crate) concurrency_samples: ConcurrencySamples,
@@ -71,6 +73,7 @@ impl SubscriptionState {
             predecessor: Mutex::new(predecessor),
             broker_problem: Mutex::default(),
             warnings: Mutex::default(),
+            retention: Arc::default(),
             source_depth: Mutex::default(),
             concurrency_samples: ConcurrencySamples::default(),
             is_paused: AtomicBool::new(false),

@@ -18,11 +18,12 @@ const MIN_INTERVAL: Duration = Duration::from_secs(15);
 /// brokers limit the rate of these requests.
 const INTERVAL_PER_SUBSCRIPTION: Duration = Duration::from_millis(250);
 
-/// Keeps a subscription's problem and warnings up to date, until it stops.
+/// Keeps a subscription's problem, warnings and retention up to date, until it stops.
 pub(crate) fn spawn(state: &Arc<SubscriptionState>, active: &ActiveConfig, endpoints: &Endpoints) {
     let Some(configured) = active.subscription_info(state.name()).cloned() else { return };
     let inspector = Inspector::after_opening(&active.connections, &state.config, endpoints);
     let validator = Validator { state: state.clone(), configured, inspector };
+    *state.retention.lock() = validator.inspector.retention();
     validator.show_warnings(Vec::new());
 
     let subscriptions = u32::try_from(active.config.subscriptions.len()).unwrap_or(u32::MAX);
@@ -48,6 +49,7 @@ impl Validator {
             // The jitter spreads the requests of subscriptions that started together.
             sleep(interval.mul_f64(1.0 + rand::random::<f64>() / 2.0)).await;
             failures = Box::pin(self.inspector.read_source()).await;
+            *self.state.retention.lock() = self.inspector.retention();
         }
     }
 

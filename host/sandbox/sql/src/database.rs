@@ -12,6 +12,7 @@ use pumphouse_contract::ports::{
     Begun, BegunBatch, BoxFuture, Database, DatabaseUnavailable, LockWait, Mark, RunawayStatement,
     StoredMark, TransactionMode,
 };
+use pumphouse_contract::scopes::Scopes;
 use pumphouse_contract::store::IdHash;
 use tokio::time::{Instant, sleep};
 
@@ -89,6 +90,10 @@ impl Database for PostgresDatabase {
             });
             self.begin_with_retries(mark.as_slice(), Insert::OrFind).await.map(drop)
         })
+    }
+
+    fn scopes(&self) -> Option<&dyn Scopes> {
+        Some(self)
     }
 
     fn transactions(&self) -> TransactionMode {

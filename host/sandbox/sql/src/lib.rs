@@ -22,6 +22,7 @@ mod parameters;
 mod pool;
 mod reply;
 mod roles;
+mod scopes;
 mod statement;
 mod store_url;
 mod transaction;

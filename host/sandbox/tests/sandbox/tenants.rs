@@ -266,6 +266,7 @@ async fn pump(
         limits: Vec::new(),
         rate_limiters: Vec::new(),
         on_hold: None,
+        retention: Arc::default(),
         tail: Arc::default(),
         observer: counters.clone(),
         tracer: None,

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use pumphouse_contract::copy::{for_handler, names};
 use pumphouse_contract::{
     Budget, Count, FaultKind, Message, Reason, RejectionCause, RejectionOrigin, Timestamp,
     to_dead_letter,
@@ -158,6 +159,28 @@ fn d_2_the_first_id_and_time_survive_any_number_of_redrives() {
         assert_eq!(redriven.published_at, Some(first_time));
         // After `--via source`, the broker gives the message a new id and time.
         message = Message { id: format!("m-{}", now.0), published_at: Some(now), ..redriven };
+    }
+}
+
+#[test]
+fn d_10_a_senders_headers_with_the_hosts_names_survive_any_number_of_redrives() {
+    let nested = ["pumphouse-sent-rejectedBy"];
+    let names = names::RESERVED.into_iter().chain(names::REDRIVE).chain(nested);
+    let headers = names.map(|name| (name, "7")).collect();
+    let sent = Message { id: "m-1".into(), headers, ..Message::default() };
+
+    let mut message = sent.clone();
+    for redrives in 0..3 {
+        let letter = DeadLetter::new("sqs dead", reject(&message, Timestamp(0)), Timestamp(0));
+        assert_eq!((letter.entry.attempts, letter.entry.redrives), (Some(1), redrives));
+
+        message = letter.into_redriven(None);
+        let mut seen = for_handler(&message.clone().into(), "orders", false).headers.clone();
+        assert_eq!(seen.text("pumphouse-firstMessageId"), Some("m-1"));
+        for name in [names::REDRIVEN_FROM, names::FIRST_MESSAGE_ID, names::FIRST_PUBLISHED_AT] {
+            seen.remove(&format!("pumphouse-{name}"));
+        }
+        assert_eq!(seen, sent.headers);
     }
 }
 

@@ -65,6 +65,7 @@ pub(crate) async fn facts(queues: &Queues) -> Result<SubscriptionInfo> {
         publishes_to: Vec::new(),
         deduplicate_ttl: None,
         retention: found.retention,
+        expects_retention: false,
     })
 }
 
@@ -175,7 +176,10 @@ async fn unbounded(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture
         .create_queues_with(QueueOptions { without_counter: true, ..QueueOptions::default() })
         .await?;
-    let unbounded = SubscriptionInfo { budget: Budget::Unlimited, ..facts(&queues).await? };
+    let reported = SubscriptionInfo { budget: Budget::Unlimited, ..facts(&queues).await? };
+    let found = review(std::slice::from_ref(&reported)).len();
+    ensure_eq("findings with the broker's retention", found, reported.retention.map_or(1, |_| 0))?;
+    let unbounded = SubscriptionInfo { retention: None, ..reported };
     ensure_warning(std::slice::from_ref(&unbounded), Rule::F4, &["`orders`", "without a limit"])?;
     let windowed = SubscriptionInfo { window: Some(Duration::from_secs(9)), ..unbounded };
     ensure_eq("findings with a window", review(&[windowed]), vec![])?;
@@ -183,7 +187,8 @@ async fn unbounded(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture
         .create_queues_with(QueueOptions { native: Some(limit), ..QueueOptions::default() })
         .await?;
-    let limited = SubscriptionInfo { budget: Budget::Unlimited, ..facts(&queues).await? };
+    let limited =
+        SubscriptionInfo { budget: Budget::Unlimited, retention: None, ..facts(&queues).await? };
     let found = review(std::slice::from_ref(&limited)).len();
     ensure_eq(
         "findings with the broker's own limit",

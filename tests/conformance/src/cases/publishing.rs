@@ -262,28 +262,31 @@ async fn refused_at_the_call(fixture: Fixture) -> Result<Verdict> {
 }
 
 async fn no_forged_metadata(fixture: Fixture) -> Result<Verdict> {
-    let (queues, _host) = start(&fixture, publisher()).await?;
-    let redrive = [names::REDRIVEN_FROM, names::FIRST_MESSAGE_ID, names::FIRST_PUBLISHED_AT];
-    let forged = [&names::RESERVED[..], &names::HISTORY, &names::COUNTERS, &redrive].concat();
-    let mut headers: serde_json::Map<_, _> =
-        forged.into_iter().map(|name| (name.to_owned(), json!("7"))).collect();
-    headers.insert(names::IDEMPOTENCY_KEY.to_owned(), json!("forged"));
-    // The host packs its metadata into the header `pumphouse`, and names the body's encoding in
-    // `pumphouse-encoding`. So try to forge these too.
-    let packed = json!({ names::REJECTION_REASON: "Unacceptable" }).to_string();
-    headers.insert("pumphouse".to_owned(), json!(packed));
-    headers.insert("pumphouse-encoding".to_owned(), json!("base64"));
-    headers.insert("colour".to_owned(), json!("red"));
+    let (queues, host) = start(&fixture, publisher()).await?;
+    let forwarded = json!({
+        "do": "publish", "to": "next", "body": "text",
+        "headers": { names::DELIVERY_COUNT: "7", names::IDEMPOTENCY_KEY: "order-7" },
+    });
+    let forged = json!({
+        "do": "publish", "to": "next", "headers": { names::REJECTION_REASON: "Unacceptable" },
+        "ignore_error": true, "then": forwarded, "tag": "m",
+    });
     queues
-        .send("m", json!({ "do": "publish", "to": "next", "body": "text", "headers": headers }))
+        .send_message(Outgoing {
+            headers: [(names::DELIVERY_COUNT, "7")].into_iter().collect(),
+            ordering_key: Some("m".into()),
+            body: forged.to_string().into(),
+            ..Outgoing::default()
+        })
         .await?;
 
+    wait_for_error(&host, "is reserved").await?;
     let message = take_published(&queues, NEXT, 1).await?.pop().context("no message")?;
     let mut arrived: Vec<_> = message.headers.iter().map(|(name, _)| name).collect();
     arrived.retain(|name| *name != TRACEPARENT);
     arrived.sort_unstable();
-    ensure_eq("the headers", arrived, vec!["colour", names::IDEMPOTENCY_KEY])?;
-    ensure!(identity(&message.headers)? != "forged", "the handler chose the identity");
+    ensure_eq("the headers", arrived, vec![names::DELIVERY_COUNT, names::IDEMPOTENCY_KEY])?;
+    ensure_eq("the handler's own key", identity(&message.headers)?.as_str(), "order-7")?;
     ensure_eq("the body", text(&message.body).as_str(), "text")?;
     Ok(Holds)
 }

@@ -2,13 +2,14 @@
 //! calls the handler directly, or publishes the message to its source. An *entry* is a dead
 //! letter's record in the host's index.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::SeqCst;
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_contract::DeadLetterResult::{Duplicate, Failed, Handled, Published, Unknown};
 use pumphouse_contract::copy::names;
 use pumphouse_contract::{
-    Count, Message, Outgoing, Reason, RejectionCause, RejectionOrigin, Timestamp, to_dead_letter,
+    Count, HeaderValue, Headers, Message, Outgoing, Reason, RejectionCause, RejectionOrigin, Timestamp, to_dead_letter,
 };
 use pumphouse_store::dead_letters::{Operation, Redrive, Via};
 use serde_json::json;
@@ -159,7 +160,12 @@ async fn identity(fixture: Fixture) -> Result<Verdict> {
     let ways = [("a", Via::Handler, Handled), ("b", Via::Source, Published)];
     let count = if operator.can_publish() { 2 } else { 1 };
     for (before, (tag, way, result)) in ways.into_iter().take(count).enumerate() {
-        operator.queues.send_message(with_header(tag, until_redriven(tag, ack()))).await?;
+        let mut message = with_header(tag, until_redriven(tag, ack()));
+        // The sender uses three of the host's names for its own purposes.
+        for name in [names::REJECTION_REASON, names::DELIVERY_COUNT, names::REDRIVE_COUNT] {
+            message.headers.set(name, "the sender's");
+        }
+        operator.queues.send_message(message).await?;
         operator.host.wait_for_events("CopyPublished", before + 1).await?;
         let entry = operator.entries().await?.pop().context("no entry")?;
         operator.run(job(via(way), &[&entry]), &[result]).await?;
@@ -176,9 +182,15 @@ async fn identity(fixture: Fixture) -> Result<Verdict> {
         for name in [names::REDRIVEN_FROM, names::FIRST_MESSAGE_ID, names::FIRST_PUBLISHED_AT] {
             headers.remove(name);
         }
-        ensure_eq("contents", (&headers, &body), (&old.message.headers, &old.message.body))?;
+        ensure_eq("headers", sorted(&headers), sorted(&old.message.headers))?;
+        ensure_eq("body", &body, &old.message.body)?;
     }
     Ok(Holds)
+}
+
+/// Sorts the headers, because a redrive may change their order.
+fn sorted(headers: &Headers) -> BTreeMap<&str, &HeaderValue> {
+    headers.iter().collect()
 }
 
 async fn target(fixture: Fixture) -> Result<Verdict> {

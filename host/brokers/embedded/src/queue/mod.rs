@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
-use pumphouse_contract::copy::names;
+use pumphouse_contract::copy::{is_dead_letter, names};
 use pumphouse_contract::{Headers, Message, Mono, Timestamp};
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
@@ -104,7 +104,7 @@ impl QueueMap {
     /// The queue that a dead letter with these headers came from. `None` for other messages, and
     /// for dead letters of other brokers.
     pub(crate) fn origin_of(&self, headers: &Headers) -> Option<Arc<Queue>> {
-        self.get(headers.text(names::ORIGINAL_TOPIC)?)
+        self.get(headers.text(names::ORIGINAL_TOPIC).filter(|_| is_dead_letter(headers))?)
     }
 
     /// Adds an empty queue, unless one with that name exists. Returns the queue.

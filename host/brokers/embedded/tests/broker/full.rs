@@ -111,6 +111,7 @@ async fn a_full_queue_accepts_a_redrive_but_not_a_sender_who_imitates_one() {
         queue.fill(QUEUE, "a").await;
         let mut message = outgoing(None, "a");
         message.headers.set(names::REDRIVEN_FROM, "m-1");
+        message.headers.set(names::FIRST_REJECTION, "2026-01-01T00:00:00Z no");
         let refused = queue.sink.publish(message.clone()).await;
         assert!(matches!(refused, Err(PublishError::Full(..))), "{refused:?}");
 

@@ -198,7 +198,7 @@ fn f_2_and_f_3_depend_on_the_dead_letter_policy() {
             && reported.contains("max_deliveries = 3"),
         "{reported}"
     );
-    assert_eq!(warnings(&text("", "-1")), at_key("", Code::Rule(Rule::F4)));
+    assert_eq!(warnings(&text("", "-1")), [], "the retention ends the retries");
     // An invalid policy gets only its own error, and no warning about a missing policy (F-3).
     let wrong = text("native = { max_delivery_attempts = 4, dead_letter.topic = \"abc\" }\n", "3");
     assert_eq!((errors(&wrong).len(), warnings(&wrong)), (1, vec![]));

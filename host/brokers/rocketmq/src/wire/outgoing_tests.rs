@@ -345,7 +345,8 @@ proptest! {
 fn only_a_redrive_restores_a_senders_reserved_properties() {
     // Returns whether the first header became a property, or `None` if the message was refused.
     let sent = |headers: [(&str, &str); 2]| {
-        let message = Outgoing { headers: headers.into_iter().collect(), ..Outgoing::default() };
+        let all = headers.into_iter().chain([("firstRejection", "2026-01-01T00:00:00Z no")]);
+        let message = Outgoing { headers: all.collect(), ..Outgoing::default() };
         let wire = encode(message, Kind::Normal, "id").ok()?;
         Some(wire.properties.iter().any(|(name, _)| name == headers[0].0))
     };

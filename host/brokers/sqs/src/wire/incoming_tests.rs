@@ -309,8 +309,8 @@ fn a_redriven_message_keeps_its_group_and_attributes_or_is_refused() {
         headers.set("tracestate", "a=b");
         headers.set(AWS_TRACE_HEADER, trace);
         headers.set(TRACEPARENT, xray::to_traceparent(trace).expect("a trace"));
-        for name in packed::REDRIVE_HEADERS {
-            headers.set(name, "1");
+        for name in pumphouse_contract::copy::names::REDRIVE {
+            headers.set(name, "2026-01-01T00:00:00Z");
         }
         let sent = Outgoing { headers, ..pumphouse_test_support::keyed("body", "tenant") };
 

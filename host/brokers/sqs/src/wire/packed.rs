@@ -15,15 +15,6 @@ const ORDERING_KEY: &str = "orderingKey";
 /// An extra field next to the metadata: the packed attributes, each as name, data type and value.
 const HEADERS: &str = "headers";
 
-/// The headers that a redrive adds.
-pub(crate) const REDRIVE_HEADERS: [&str; 5] = [
-    names::REDRIVEN_FROM,
-    names::FIRST_MESSAGE_ID,
-    names::FIRST_PUBLISHED_AT,
-    names::REDRIVE_COUNT,
-    names::FIRST_REJECTION,
-];
-
 /// The attribute's content.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Packed {
@@ -80,7 +71,7 @@ pub(crate) fn unpack(text: &str) -> Option<Packed> {
     let headers = Vec::from_iter(headers.into_iter().flatten().filter_map(parse_entry));
     if !metadata.iter().any(|(name, _)| *name == names::REJECTION_REASON) {
         let is_redrive = !headers.is_empty()
-            && headers.iter().all(|header| REDRIVE_HEADERS.contains(&header.name.as_str()));
+            && headers.iter().all(|header| names::REDRIVE.contains(&header.name.as_str()));
         return is_redrive.then(|| Packed { headers, ..Packed::default() });
     }
     Some(Packed {

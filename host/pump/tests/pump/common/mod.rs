@@ -233,6 +233,7 @@ pub fn setup(capabilities: Capabilities, concurrency: usize, handler: FakeHandle
         limits: Vec::new(),
         rate_limiters: Vec::new(),
         on_hold: None,
+        retention: Arc::default(),
         tail: Arc::default(),
         observer: events.clone(),
         tracer: None,

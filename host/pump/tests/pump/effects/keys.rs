@@ -106,6 +106,19 @@ async fn t_7_a_redrive_is_handled_by_its_own_mark_but_not_by_that_of_a_duplicate
 }
 
 #[tokio::test(start_paused = true)]
+async fn s_5_the_case_of_the_headers_name_does_not_matter() {
+    for has in [Has::MarksInStore, Has::MarksInDatabase] {
+        let (ledger, mut setup) = keyed(has, &[]);
+        setup.binding().deduplicate.as_mut().unwrap().key = DeduplicationKey::Header("Type".into());
+        setup.source.publish("k no. 1", None);
+
+        handle(&setup, "k no. 2").await;
+
+        assert_eq!(ledger.records().calls.len(), 1, "{has:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn s_5_messages_without_the_header_are_counted() {
     for has in [Has::MarksInStore, Has::MarksInDatabase] {
         let (_, setup) = keyed(has, &[]);

@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use pumphouse_contract::Message;
 use pumphouse_contract::copy::names;
 use pumphouse_contract::event_source::EventSource;
+use pumphouse_contract::host_headers::{redrive_header, redrive_header_name};
 use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::trace::{TRACEPARENT, TRACESTATE};
 use serde_json::{Value, json};
@@ -82,7 +83,7 @@ fn cloud_event(call: &Invocation) -> Value {
 /// of the original message, because functions use the id to recognize work that they have done
 /// already.
 fn original_id(message: &Message) -> &str {
-    match message.headers.text(names::FIRST_MESSAGE_ID) {
+    match redrive_header(&message.headers, names::FIRST_MESSAGE_ID) {
         Some(id) if is_redriven(message) => id,
         _ => &message.id,
     }
@@ -95,7 +96,7 @@ fn sender_attributes(call: &Invocation) -> BTreeMap<&str, String> {
 
     if is_redriven(&call.message) {
         for name in [names::REDRIVEN_FROM, names::FIRST_MESSAGE_ID, names::FIRST_PUBLISHED_AT] {
-            attributes.remove(name);
+            attributes.remove(redrive_header_name(&call.message.headers, name));
         }
     }
 

@@ -76,7 +76,9 @@ pub(super) fn short_source_name(call: &Invocation) -> &str {
 /// since become a dead letter again, because a function that reads dead letters needs all their
 /// metadata.
 pub(super) fn is_redriven(message: &Message) -> bool {
-    message.headers.get(names::REDRIVEN_FROM).is_some() && !is_dead_letter(&message.headers)
+    // A handler doesn't see the history by which the host recognizes a redrive.
+    let has = |name| message.headers.get(name).is_some();
+    has(names::REDRIVEN_FROM) && has(names::FIRST_MESSAGE_ID) && !is_dead_letter(&message.headers)
 }
 
 /// The time that an event shows for the message, which is usually when it was published.

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use pumphouse_contract::Outcome;
+use pumphouse_contract::copy::names::WASI_MESSAGING;
 use pumphouse_contract::ports::Invocation;
 use wasmtime::Store;
 use wasmtime::component::{Func, Resource};
@@ -33,13 +34,6 @@ mod bindings {
 const MAX_TOTAL_BYTES: usize = 16 * 1024 * 1024;
 
 const NO_CLIENT: &str = "handlers can't connect to a broker";
-
-/// Metadata that the host adds. It replaces a sender's metadata of the same name.
-const ID: &str = "pumphouse-id";
-const DELIVERY_COUNT: &str = "pumphouse-delivery-count";
-const ORDERING_KEY: &str = "pumphouse-ordering-key";
-const PUBLISHED_AT: &str = "pumphouse-published-at";
-const HOST_METADATA: [&str; 4] = [ID, DELIVERY_COUNT, ORDERING_KEY, PUBLISHED_AT];
 
 /// The guest's messages exceed the maximum size.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
@@ -89,17 +83,17 @@ pub enum Client {}
 fn metadata(invocation: &Invocation) -> Metadata {
     let message = &*invocation.message;
     let from_sender =
-        headers_as_text(&message.headers).filter(|(name, _)| !HOST_METADATA.contains(name));
+        headers_as_text(&message.headers).filter(|(name, _)| !WASI_MESSAGING.contains(name));
     let from_sender = from_sender.map(|(name, text)| (name.to_owned(), text.into_owned()));
-    let from_host = [
-        (ID, Some(message.id.clone())),
-        (DELIVERY_COUNT, Some(invocation.count.0.to_string())),
-        (ORDERING_KEY, message.ordering_key.clone()),
-        (PUBLISHED_AT, message.published_at.map(|time| time.0.to_string())),
+    let values = [
+        Some(message.id.clone()),
+        Some(invocation.count.0.to_string()),
+        message.ordering_key.clone(),
+        message.published_at.map(|time| time.0.to_string()),
     ];
 
-    let from_host =
-        from_host.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
+    let from_host = WASI_MESSAGING.into_iter().zip(values);
+    let from_host = from_host.filter_map(|(name, value)| Some((name.to_owned(), value?)));
     from_sender.chain(from_host).collect()
 }
 

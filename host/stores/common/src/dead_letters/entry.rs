@@ -8,6 +8,9 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use pumphouse_contract::copy::{CauseCode, clean, is_dead_letter, names, shorten};
+use pumphouse_contract::host_headers::{
+    is_redriven, make_room_for_rejection, redrive_header, set_redrive_headers, without_rejection,
+};
 use pumphouse_contract::names::hash;
 use pumphouse_contract::ordering_key::abbreviate;
 use pumphouse_contract::routing::is_all_handlers;
@@ -143,7 +146,7 @@ impl DeadLetter {
     /// Like [`new`](Self::new), for a message that a job has received. A broker can move a message
     /// to the destination by its own dead-letter policy. `moved_from` is then the queue that the
     /// message came from, if the broker reports it. No host has rejected such a message, so any
-    /// headers that look like rejection metadata come from its sender. This function removes them.
+    /// headers that look like rejection metadata come from its sender. This function renames them.
     #[must_use]
     pub fn received(
         destination: &str,
@@ -152,20 +155,21 @@ impl DeadLetter {
         now: Timestamp,
     ) -> Self {
         if moved_from.is_some() {
-            message.headers.retain(|name| !names::RESERVED.contains(&name));
+            message.headers = make_room_for_rejection(&message.headers);
         }
 
-        let header = |name| message.headers.text(name).map(|text| shorten(text, MAX_TEXT));
-        let has_metadata = is_dead_letter(&message.headers);
-        let metadata = |name| if has_metadata { header(name) } else { None };
+        let headers = &message.headers;
+        let (has_metadata, has_history) = (is_dead_letter(headers), is_redriven(headers));
+        let short = |text: &str| shorten(text, MAX_TEXT);
+        let metadata = |name| headers.text(name).filter(|_| has_metadata).map(short);
+        let history = |name| redrive_header(headers, name).filter(|_| has_history).map(short);
 
         let rejected_by = metadata(names::REJECTED_BY).unwrap_or_default();
         // The header is `SUBSCRIPTION/TENANT/HANDLER@VERSION`, or `SUBSCRIPTION/TENANT/*`.
         let (subscription, rest) = rejected_by.split_once('/').unzip();
         let (handler, version) = rest.and_then(|rest| rest.rsplit_once('@')).unzip();
         let handler = handler.or(rest.filter(|rest| is_all_handlers(rest)));
-        let wire_reason = metadata(names::REJECTION_REASON).unwrap_or_default();
-        let reason = Reason::ALL.into_iter().find(|reason| reason.wire_name() == wire_reason);
+        let reason = metadata(names::REJECTION_REASON).and_then(|it| Reason::from_wire_name(&it));
         let cause = metadata(names::REJECTION_CAUSE).and_then(|value| CauseCode::parse(&value));
         let rejected_at = metadata(names::REJECTION_TIMESTAMP).and_then(|at| Timestamp::parse(&at));
         let description = metadata(names::REJECTION_MESSAGE);
@@ -193,8 +197,8 @@ impl DeadLetter {
             // start, so every job would skip one with a time in the future.
             rejected_at: rejected_at.or(message.published_at).unwrap_or(now).min(now),
             ordering_key: message.ordering_key.as_deref().map(abbreviate),
-            redrives: header(names::REDRIVE_COUNT).and_then(|it| it.parse().ok()).unwrap_or(0),
-            first_error: header(names::FIRST_REJECTION),
+            redrives: history(names::REDRIVE_COUNT).and_then(|it| it.parse().ok()).unwrap_or(0),
+            first_error: history(names::FIRST_REJECTION),
             redrive_error: None,
             moved_from,
             state: EntryState::Waiting,
@@ -235,11 +239,14 @@ impl DeadLetter {
     /// The id and the time that the message had before any redrive.
     fn first_identity(&self) -> (String, Option<Timestamp>) {
         let headers = &self.message.headers;
-        let time = |name| headers.text(name).and_then(Timestamp::parse);
-        match (headers.get(names::REDRIVEN_FROM), headers.text(names::FIRST_MESSAGE_ID)) {
-            (Some(_), Some(id)) => (id.to_owned(), time(names::FIRST_PUBLISHED_AT)),
+        match redrive_header(headers, names::FIRST_MESSAGE_ID) {
+            Some(id) if is_redriven(headers) => {
+                let time = redrive_header(headers, names::FIRST_PUBLISHED_AT);
+                (id.to_owned(), time.and_then(Timestamp::parse))
+            }
             _ if is_dead_letter(headers) => {
-                (self.entry.message_id.clone(), time(names::ORIGINAL_TIMESTAMP))
+                let time = headers.text(names::ORIGINAL_TIMESTAMP);
+                (self.entry.message_id.clone(), time.and_then(Timestamp::parse))
             }
             _ => (self.entry.message_id.clone(), self.message.published_at),
         }
@@ -263,20 +270,15 @@ impl DeadLetter {
         message.id = hash(&[entry.id.as_bytes(), redrives.as_bytes(), &message.body], 32);
         message.published_at = first_published_at.or(message.published_at);
 
+        message.headers = without_rejection(&message.headers);
         let headers = &mut message.headers;
         headers.retain(|name| {
-            !names::RESERVED.contains(&name)
-                && !names::COUNTERS.contains(&name)
-                && !name.starts_with(names::MOVED_PREFIX)
+            !names::COUNTERS.contains(&name) && !name.starts_with(names::MOVED_PREFIX)
         });
-        headers.set(names::REDRIVEN_FROM, shorten(&clean(&entry.message_id), MAX_HEADER));
-        headers.set(names::FIRST_MESSAGE_ID, shorten(&clean(&first_id), MAX_HEADER));
-        match first_published_at {
-            Some(at) => headers.set(names::FIRST_PUBLISHED_AT, at.rfc3339()),
-            None => headers.remove(names::FIRST_PUBLISHED_AT),
-        }
-        headers.set(names::REDRIVE_COUNT, redrives);
-        headers.set(names::FIRST_REJECTION, shorten(&clean(&first), MAX_HEADER));
+        let text = |text: &str| Some(shorten(&clean(text), MAX_HEADER));
+        let time = first_published_at.map(Timestamp::rfc3339);
+        let values = [text(&entry.message_id), text(&first_id), time, Some(redrives), text(&first)];
+        set_redrive_headers(headers, values);
         message
     }
 }

@@ -91,7 +91,7 @@ fn to_json(attribute: &Attribute) -> Value {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use pumphouse_contract::copy::names::REDRIVEN_FROM;
+    use pumphouse_contract::copy::names::{FIRST_MESSAGE_ID, REDRIVEN_FROM};
     use pumphouse_contract::lambda::LambdaMetadata;
     use pumphouse_contract::{HeaderValue, Timestamp};
 
@@ -139,7 +139,8 @@ mod tests {
 
     #[test]
     fn a_redriven_message_was_sent_at_its_redrive() {
-        let record = record(&call_with(&[(REDRIVEN_FROM, "m-0".into())]), 0, "").unwrap();
+        let headers = [(REDRIVEN_FROM, "m-0".into()), (FIRST_MESSAGE_ID, "m-0".into())];
+        let record = record(&call_with(&headers), 0, "").unwrap();
         let millis = record["attributes"]["SentTimestamp"].as_str().unwrap().parse().unwrap();
         assert!(is_recent(Timestamp(millis)), "{record:#}");
     }
