@@ -10,8 +10,9 @@
 import lambda from "pumphouse:aws/lambda@1.0.0";
 import host from "pumphouse:background/work@1.0.0";
 
+import { process } from "../platform/node/process.js";
 import { fireDueTimers, openResources, requests, runTasks, runUntil, sockets } from "./event-loop.js";
-import { enterMessage, enterModules, isSocketScope, leaveMessage } from "./owners.js";
+import { enterMessage, enterModules, isSocketScope, lastMessage, leaveMessage } from "./owners.js";
 import { dropMicrotasks, hasMicrotasks, unsettled } from "./promise.js";
 import { hasShortTimers, isShort, lastTimerId, now, ownTimers, setTimeout, timers } from "./timers.js";
 
@@ -36,6 +37,8 @@ const DEADLINE_MARGIN_MILLISECONDS = 250;
  * `unref()`.
  */
 const MAX_SEARCHED_TIMERS = 64;
+/** The events of `process` that the last call emits. */
+const EXIT_EVENTS = ["SIGTERM", "beforeExit", "exit"];
 
 /** The due time that `reportNextDue` last sent to the host, or undefined for none. */
 let reportedDue;
@@ -43,6 +46,8 @@ let reportedDue;
 const longPollEnds = new Map();
 
 export let isLastCall = false;
+/** The number of the latest message that wasn't acknowledged. */
+export let failedMessage;
 
 /** The milliseconds that the call may still wait. */
 export function timeLeft() {
@@ -100,6 +105,7 @@ export function runShortTimers() {
  * commands of sockets. Before an ack, the message's own requests must finish. Others get a limited time.
  */
 export function finishWork(isAck) {
+  if (!isAck) failedMessage = lastMessage();
   let end;
   for (;;) {
     runShortTimers();
@@ -181,12 +187,17 @@ export function endCall() {
   reportNextDue();
 }
 
+/** Whether the last message has left a timer or an exit hook. */
+export const hasBackgroundWork = () => reportedDue !== undefined;
+
+const hasExitHook = () => process._eventsCount > 0 && EXIT_EVENTS.some((name) => process.listenerCount(name) > 0);
+
 /**
- * Tells the host when the next timer is due. If the instance ends without a last call, the host can then report that
- * this work was lost. We skip the timers of socket clients, which are probably heartbeats.
+ * Tells the host when the next timer is due. An exit hook counts as due now. If the instance ends without a last call,
+ * the host can then report that this work was lost. We skip the timers of socket clients, which are probably heartbeats.
  */
 function reportNextDue() {
-  let due;
+  let due = hasExitHook() ? 0 : undefined;
   for (let at = 0; at < timers.length && at < MAX_SEARCHED_TIMERS && due === undefined; at++) {
     if (timers[at].isReferenced && !isSocketScope(timers[at].scope)) due = timers[at].due;
   }
@@ -196,15 +207,17 @@ function reportNextDue() {
   host.setNextDue(due === undefined ? null : BigInt(Math.max(Math.ceil(due - now()), 0)));
 }
 
+export function startLastCall() {
+  isLastCall = true;
+  sockets?.startLastCall();
+}
+
 /**
  * The first part of the last call: waits for the timers that are due within this many milliseconds. We wait for a timer
  * with `unref()` only if it is already pending, and only until it has fired once. So it can flush a buffer, but can't
  * keep the instance running.
  */
 export function finishTimers(milliseconds) {
-  isLastCall = true;
-  sockets?.startLastCall();
-
   const start = now();
   const isInFirstTurn = (timer) => timer.due - timer.delay <= start;
   runUntilFired((timer) => timer.due <= start + milliseconds && (timer.isReferenced || isInFirstTurn(timer)));

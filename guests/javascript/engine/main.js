@@ -51,7 +51,16 @@ import { batch } from "./batch.js";
 import { Exit, openResources, runUntil } from "./event-loop.js";
 import { readFile } from "./files.js";
 import { preloadLibraries, require, unloadLibraries } from "./libraries.js";
-import { endCall, finishTimers, finishWork, runDueWork, runExitHook, startLoading } from "./life-cycle.js";
+import {
+  endCall,
+  finishTimers,
+  finishWork,
+  hasBackgroundWork,
+  runDueWork,
+  runExitHook,
+  startLastCall,
+  startLoading,
+} from "./life-cycle.js";
 import { addLoaders, defineCommonJs, forgetProject, importIn, requireIn, runModule, setIndex } from "./modules.js";
 import { enterMessage } from "./owners.js";
 import { Promise } from "./promise.js";
@@ -193,24 +202,36 @@ function finishAfterError() {
   }
 }
 
-/** The host calls this before a planned end of the instance. `timeLimit` is in milliseconds. */
+/** The host calls this before it ends the instance. `timeLimit` is in milliseconds. */
 export function runLastCall(timeLimit) {
   if (!trigger) return;
 
-  allowExit();
-  try {
-    runDueWork();
+  const hasWork = hasBackgroundWork();
+  const steps = [
+    runDueWork,
     // Finish the timers before the exit hooks, because a hook may close a client that they need.
-    finishTimers(timeLimit / 2);
-    runExitHook(() => process.emit("SIGTERM", "SIGTERM"));
-    runExitHook(() => process.emit("beforeExit", 0));
-    process.exit();
-  } catch (error) {
-    if (!(error instanceof Exit)) throw describeError(error);
-  } finally {
-    endCall();
-    flushOutput();
+    () => finishTimers(timeLimit / 2),
+    () => runExitHook(() => process.emit("SIGTERM", "SIGTERM")),
+    () => runExitHook(() => process.emit("beforeExit", 0)),
+    () => process.exit(),
+  ];
+
+  allowExit();
+  startLastCall();
+  let failure;
+  for (const step of steps) {
+    try {
+      step();
+    } catch (error) {
+      if (error instanceof Exit) break;
+      // Some clients throw when they find that the host has closed their connection. That must not keep the exit hooks
+      // from running, and it loses nothing if there is no work.
+      if (step !== runDueWork || hasWork) failure ??= describeError(error);
+    }
   }
+  endCall();
+  flushOutput();
+  if (failure !== undefined) throw failure;
 }
 
 /**

@@ -48,6 +48,11 @@ export function isOwnScope(values) {
 
 export const isOwnWork = () => isOwnScope(scope.current);
 
+/** The number of the message that the running code works for. Undefined in background work. */
+export const findOwner = () => (isOwnWork() ? currentOwner : undefined);
+
+export const lastMessage = () => lastOwner;
+
 export function isSocketScope(values) {
   const owner = values?.get(OWNER);
   return owner === SOCKET || owner === ANY_MESSAGE;

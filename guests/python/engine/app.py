@@ -95,7 +95,7 @@ class Loader(wit_world.exports.Loader):
 
 class LastCall(wit_world.exports.LastCall):
     def run(self, time_limit: int):
-        """The host calls this before it stops the instance as planned, so that timers and exit hooks can still run.
+        """The host calls this before it ends the instance, so that timers and exit hooks can still run.
 
         The limit is in milliseconds.
         """
@@ -116,6 +116,7 @@ def start_instance() -> dict:
     """Prepares an instance for its first message, and returns what the build found out about the project."""
     snapshot.resume()
     host.connect()
+    life_cycle.start_instance()
 
     # The interpreter ignores TZ, so the handler would silently compute with other times than its author expects.
     if os.environ.get("TZ", "UTC").removeprefix(":").removeprefix("Etc/") != "UTC":

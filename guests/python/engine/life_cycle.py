@@ -10,12 +10,14 @@ A message's *own* work is the tasks and timers that it has started. All other wo
 uses HTTP, and a *command* is something that a client has written to a TCP connection, such as a query.
 """
 
+import _signal
 import asyncio
 import atexit
 import contextlib
 import signal
 import sys
 import time
+import weakref
 
 from wit_world.imports import lambda_, work
 
@@ -43,6 +45,24 @@ _reported_due = None
 #: For each server whose background GET was cut off, the time at which its `LONG_POLL_SECONDS` end.
 _long_poll_ends = {}
 _is_last_call = False
+#: The result of `count_atexit_functions` before the handler's own code ran. Modules such as `logging` register such a
+#: function when they are imported, whether or not they have work.
+_atexit_functions_at_start = 0
+
+
+def start_instance():
+    global _atexit_functions_at_start
+    _atexit_functions_at_start = count_atexit_functions()
+
+
+def count_atexit_functions() -> int:
+    """Leaves out the one that `weakref` registers at its first use, which only frees resources."""
+    return atexit._ncallbacks() - weakref.finalize._registered_with_atexit
+
+
+def has_exit_hook() -> bool:
+    # This runs for each message, and `signal.getsignal` is much slower, because it converts its result to an enum.
+    return count_atexit_functions() > _atexit_functions_at_start or callable(_signal.getsignal(_signal.SIGTERM))
 
 
 def time_left() -> float:
@@ -159,10 +179,10 @@ def end_call():
         # ask the host to replace this instance.
         work.retire()
 
-    # Tell the host when the next timer is due. If the instance then ends without a last call, the host can report that
-    # work was lost.
+    # Tell the host when the next timer is due. An exit hook counts as due now. If the instance then ends without a last
+    # call, the host can report that work was lost.
     global _reported_due
-    if (due := loop.next_due()) != _reported_due:
+    if (due := 0 if has_exit_hook() else loop.next_due()) != _reported_due:
         _reported_due = due
         work.set_next_due(None if due is None else int(min(max(due - time.monotonic(), 0), 2**32) * 1000))
 

@@ -21,6 +21,8 @@ const actions = {
   request: () => Promise.resolve("request").then(note),
   timer: () => setTimeout(note, 100, "timer"),
   "distant-timer": () => setTimeout(note, 600_000, "distant"),
+  // The delay is usual for analytics clients, and longer than a last call waits.
+  "flush-timer": () => setTimeout(note, 10_000, "flushed"),
   heartbeat: () => setInterval(() => {}, 500),
   "exit-hook": () => process.on("SIGTERM", () => note("exit").then(() => process.exit(0))),
   "fail-later": () => setTimeout(() => Promise.reject(new Error("too late")), 100),

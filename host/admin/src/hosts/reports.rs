@@ -98,6 +98,12 @@ impl Reports {
         self.living().into_iter().find(has_tenant).map(|report| report.name.as_str())
     }
 
+    /// Whether a living host has this handler in its configuration.
+    #[must_use]
+    pub fn has_handler(&self, handler: &str) -> bool {
+        self.living().iter().any(|report| report.handlers.contains_key(handler))
+    }
+
     /// Whether these reports certainly include every living host.
     #[must_use]
     pub fn is_complete(&self) -> bool {

@@ -137,7 +137,7 @@ function History({ name, desired, entries, onChoose }) {
   }
 
   const badge = (entry) => {
-    if (entry === lastActivation(entries)) return html`<${Badge} level="ok">active<//>`;
+    if (desired.active && entry === lastActivation(entries)) return html`<${Badge} level="ok">active<//>`;
     if (desired.canary && entry.number === desired.number) {
       return html`<${Badge} level="info">canary<//>`;
     }

@@ -68,7 +68,7 @@ fn check_tcp_grants(config: &Config, report: &Report<'_>) {
     }
 }
 
-/// Reports two subscriptions that read the same source, because the broker gives each message to
+/// Refuses two subscriptions that read the same source, because the broker gives each message to
 /// only one of them.
 fn check_sources(subscriptions: &[&Subscription], addresses: &Addresses<'_>, report: &Report<'_>) {
     let mut seen = HashMap::new();
@@ -76,31 +76,37 @@ fn check_sources(subscriptions: &[&Subscription], addresses: &Addresses<'_>, rep
         let source = &subscription.source;
         let address = addresses.resolve(&source.endpoint);
         let first = *seen.entry((address, &source.group)).or_insert(subscription);
-        // Sharing a source is harmless if both subscriptions have the same single handler. With
-        // several handlers it isn't: each subscription keeps a separate record of which handlers
-        // are done with a message, so a retry in the other subscription would call them again.
-        let is_equivalent = first.bindings == subscription.bindings && first.bindings.len() == 1;
-        if is_equivalent || first.name == subscription.name {
-            continue;
-        }
-
-        let reader_noun = source.endpoint.broker().reader_noun;
-        let message = format!(
-            "subscription `{}` reads {} too, so each message reaches either {} or {}; give each its own {reader_noun}",
-            first.name,
-            source.endpoint,
-            name_handlers(first),
-            name_handlers(subscription)
-        );
-        let key = subscription.key_path("source");
-        if first.tenant == subscription.tenant {
+        if first.name != subscription.name
+            && let Some(harm) = explain_shared_source(first, subscription)
+        {
             let message =
-                format!("{message}, or list the handlers in `handlers` of one subscription");
-            report.warn(&key, Problem::new(Code::Shared, message));
-        } else {
-            report.error(&key, Problem::new(Code::Shared, message));
+                format!("subscription `{}` reads {} too, so {harm}", first.name, source.endpoint);
+            report.error(&subscription.key_path("source"), Problem::new(Code::Shared, message));
         }
     }
+}
+
+/// Says what goes wrong if these subscriptions share a source, and what to do. `None` if it doesn't
+/// matter which of them gets a message.
+fn explain_shared_source(first: &Subscription, second: &Subscription) -> Option<String> {
+    if first.bindings == second.bindings {
+        // Each subscription has separate marks, and a separate record of the handlers that are done
+        // with a message.
+        let has_marks = first.deduplicate.is_some() || second.deduplicate.is_some();
+        return (has_marks || first.bindings.len() > 1).then(|| {
+            "one of them would repeat work that the other has done; remove one, and raise the other's `concurrency` if needed".to_owned()
+        });
+    }
+
+    let separate = format!("give each its own {}", second.source.endpoint.broker().reader_noun);
+    let mut advice = separate.clone();
+    if first.tenant == second.tenant {
+        let mut names = Vec::from_iter(first.handlers());
+        names.extend(second.handlers().filter(|name| first.handlers().all(|it| it != *name)));
+        advice = format!("keep one subscription, with `handlers = {names:?}`, or {separate}");
+    }
+    let (first, second) = (name_handlers(first), name_handlers(second));
+    Some(format!("each message reaches either {first} or {second}; {advice}"))
 }
 
 fn name_handlers(subscription: &Subscription) -> String {

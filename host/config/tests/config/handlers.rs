@@ -180,15 +180,24 @@ fn the_rules_for_destinations_apply_to_each_handler() {
     assert_eq!(publishing_to("dead"), [(key, Code::Shared)]);
 }
 
-/// The warning appears even if both subscriptions list the same handlers. Neither knows which
-/// handlers the other has already called for a message, so a retry could call them again.
 #[test]
-fn a_second_subscription_of_the_source_gets_a_warning() {
-    let second = "[subscriptions.second]\nsource.embedded.queue = \"orders\"\nmax_deliveries = 3\ndead_letter.embedded.queue = \"dead\"";
-    for handlers in [BOTH, r#"handler = "acme/billing""#] {
-        let warned = warnings(&with(&format!("{BOTH}\n{second}\n{handlers}")));
-        assert_eq!(warned, [("subscriptions.second.source".to_owned(), Code::Shared)]);
+fn a_second_subscription_of_the_source_is_refused_unless_it_changes_nothing() {
+    let second = "[subscriptions.second]\nsource.embedded.queue = \"orders\"";
+    let (billing, shipping) = (r#"handler = "acme/billing""#, r#"handler = "acme/shipping""#);
+    let file = |first: &str, other: &str| with(&format!("{first}\n{second}\n{other}"));
+    let with_marks = format!("{billing}\ndeduplicate.key = \"id\"");
+
+    for (first, other, advice) in [
+        (billing, shipping, BOTH),
+        (BOTH, billing, BOTH),
+        (BOTH, BOTH, "remove one"),
+        (&with_marks, billing, "remove one"),
+    ] {
+        let error = single_error(&file(first, other));
+        assert_eq!(error.code, Code::Shared);
+        assert!(error.message.contains(advice), "{error}");
     }
+    parse_valid(&file(billing, billing));
 }
 
 #[test]

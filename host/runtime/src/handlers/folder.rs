@@ -4,6 +4,7 @@
 //! version that ran last also stays, so that the host can start while the store is unavailable. All
 //! other files are deleted, because the store has their components.
 
+use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
@@ -23,22 +24,26 @@ const DIRECTORY: &str = "components";
 /// Contains the digest of the version that ran last.
 const LAST_RUN_FILE: &str = "last-run";
 
-/// Deletes the components of all tenants but these. Blocks.
-pub(crate) fn retain_tenants(state: &Path, tenants: &[String]) {
-    for folder in fs::read_dir(state.join(DIRECTORY)).into_iter().flatten().flatten() {
-        // Some file systems ignore the case.
-        let name = folder.file_name();
-        if tenants.iter().any(|tenant| name.eq_ignore_ascii_case(tenant)) {
-            continue;
-        }
+/// Deletes the components of all handlers but these, which have their full names. Blocks.
+pub(crate) fn retain_handlers(state: &Path, handlers: &[String]) {
+    // Some file systems ignore the case.
+    let kept: HashSet<String> = handlers.iter().map(|name| name.to_ascii_lowercase()).collect();
+    let list = |path: &Path| fs::read_dir(path).into_iter().flatten().flatten();
 
-        // The operator may keep other files here, so delete only the folders that have the host's
-        // `last-run` file.
-        let handlers = fs::read_dir(folder.path()).into_iter().flatten().flatten();
-        for handler in handlers.filter(|it| it.path().join(LAST_RUN_FILE).exists()) {
-            let _ = fs::remove_dir_all(handler.path());
+    for tenant in list(&state.join(DIRECTORY)) {
+        for handler in list(&tenant.path()) {
+            let name =
+                format!("{}/{}", tenant.file_name().display(), handler.file_name().display());
+            // The operator may keep other files here, so delete only the folders that have the
+            // host's `last-run` file.
+            if !kept.contains(&name.to_ascii_lowercase())
+                && handler.path().join(LAST_RUN_FILE).exists()
+            {
+                let _ = fs::remove_dir_all(handler.path());
+                // Fails unless it is empty.
+                let _ = fs::remove_dir(tenant.path());
+            }
         }
-        let _ = fs::remove_dir(folder.path());
     }
 }
 

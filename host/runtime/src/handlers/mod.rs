@@ -215,12 +215,11 @@ impl HandlerLoader {
         self.folders.lock().entry(handler.to_owned()).or_insert_with(new).clone()
     }
 
-    /// Deletes this host's copies of the components of all tenants that aren't in `config`.
-    /// Otherwise a later tenant with the same name could fall back to a component of the removed
-    /// tenant.
-    pub(crate) async fn forget_other_tenants(&self, config: &Config) {
-        let (state, tenants) = (self.state.clone(), Vec::from_iter(config.tenants.keys().cloned()));
-        let _ = run_blocking(move || folder::retain_tenants(&state, &tenants)).await;
+    /// Deletes this host's copies of the components of all handlers that aren't in `config`.
+    /// Otherwise a later handler with the same name could fall back to one of them.
+    pub(crate) async fn forget_other_handlers(&self, config: &Config) {
+        let (state, names) = (self.state.clone(), Vec::from_iter(config.handlers.keys().cloned()));
+        let _ = run_blocking(move || folder::retain_handlers(&state, &names)).await;
     }
 }
 

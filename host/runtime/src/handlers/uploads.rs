@@ -189,7 +189,7 @@ impl Task {
         let handler = &activator.loaded;
 
         handler.stop_canary();
-        if wanted.desired.is_erased() {
+        if wanted.desired.is_withdrawn() {
             folder.forget_last_run();
         }
         let Some(Component { digest, .. }) = &wanted.active else {

@@ -142,7 +142,7 @@ impl Host {
     pub async fn reload(&self, path: &Path) -> Result<()> {
         let _changing = self.changing.lock().await;
         let registry = &self.services.registry;
-        let old_tenants = self.tenant_names();
+        let old_names = self.tenants_and_handlers();
         let reload = reload::reload(path, &self.services);
         let Some(result) = registry.closing.run_until_cancelled(reload).await else {
             return Err(Error::Stopping);
@@ -154,14 +154,15 @@ impl Host {
         }
         registry.set_reload_error(problem);
 
-        if old_tenants != self.tenant_names() {
+        if old_names != self.tenants_and_handlers() {
             registry.closing.run_until_cancelled(self.removal.apply_reload()).await;
         }
         result
     }
 
-    fn tenant_names(&self) -> BTreeSet<String> {
-        self.services.registry.active().config.tenants.keys().cloned().collect()
+    fn tenants_and_handlers(&self) -> BTreeSet<String> {
+        let config = &self.services.registry.active().config;
+        config.tenants.keys().chain(config.handlers.keys()).cloned().collect()
     }
 
     /// The answer of `/readyz`.

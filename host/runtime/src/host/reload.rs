@@ -99,10 +99,10 @@ async fn prepare(
     let attempts = open_all(&to_start(&changes.subscriptions), &config, &connections).await;
     let unreadable_urls = databases::unreadable_urls(&config).await?;
     protect_working_subscriptions(&attempts, &unreadable_urls, registry)?;
-    if config.tenants.keys().any(|name| !old.config.tenants.contains_key(name)) {
-        // The reload adds a tenant. Another host may just have erased an earlier tenant with the
-        // same name, so refresh this host's copy of the tenants' data. Otherwise the new tenant
-        // could get the old tenant's code and secrets.
+    if config.handlers.keys().any(|name| !old.config.handlers.contains_key(name)) {
+        // The reload adds a handler. Another host may just have removed an earlier one with the
+        // same name, or erased its tenant, so refresh this host's copy of the tenants' data.
+        // Otherwise the new handler could get the old one's code and secrets.
         let _ = timeout(STORE_TIMEOUT, tenant_data.refresh()).await;
     }
     // Loading depends on the tenants' limits, so apply them first. Restore the old ones if loading

@@ -26,6 +26,8 @@ pub(crate) struct LastKnown {
     /// The tenants that this host has run. A tenant that has left the configuration stays in this
     /// set until `tasks/removal.rs` has handled its removal.
     pub(crate) own_tenants: BTreeSet<String>,
+    /// The same for handlers, by their full names.
+    pub(crate) own_handlers: BTreeSet<String>,
     /// The suspensions and resets, by tenant.
     pub(crate) tenant_records: BTreeMap<String, TenantRecord>,
     /// The handlers whose tenants have set secrets. These handlers must not run until the store has

@@ -2,6 +2,7 @@
 
 pub(crate) mod cluster;
 pub(crate) mod concurrency;
+mod handler_removal;
 pub(crate) mod handlers;
 pub(crate) mod judge;
 pub(crate) mod logs;

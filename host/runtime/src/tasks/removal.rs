@@ -5,7 +5,7 @@
 //!
 //! This module also *resets* tenants, which ends their workers and deletes their compiled code.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,10 +14,11 @@ use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::store::StoreError;
 use pumphouse_store::tenants::Suspension;
 use pumphouse_store::tokens::Token;
+use pumphouse_store::versions::DesiredState;
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
-use super::cluster;
+use super::{cluster, handler_removal};
 use crate::services::{Services, report};
 use crate::state_folder::last_known::LastKnownFile;
 
@@ -51,8 +52,8 @@ impl TenantRemoval {
         }
     }
 
-    /// Call this after a reload that has added or removed a tenant, and before the next reload
-    /// begins. Otherwise the next reload could add a removed tenant again, and the removal would go
+    /// Call this after a reload that has added or removed a tenant or a handler, and before the next
+    /// reload begins. Otherwise the next reload could add a removed tenant again, and the removal would go
     /// unnoticed.
     pub(crate) async fn apply_reload(&self) {
         // Report the new configuration before reading those of the other hosts. If two hosts reload
@@ -61,20 +62,20 @@ impl TenantRemoval {
         self.apply_configuration().await;
     }
 
-    /// Deletes this host's components of removed tenants, and updates the suspensions. Call it at
+    /// Deletes this host's components of removed handlers, and updates the suspensions. Call it at
     /// the start too, because a tenant may have been removed while no host ran.
     pub(crate) async fn apply_configuration(&self) {
-        self.services.loader.forget_other_tenants(&self.services.registry.active().config).await;
+        self.services.loader.forget_other_handlers(&self.services.registry.active().config).await;
         if self.services.membership.store_error().is_none() {
             // After a failure, `run` tries again.
             let _ = timeout(STORE_TIMEOUT, self.reconcile()).await;
         }
     }
 
-    /// Suspends and resumes tenants to match the configurations of the living hosts, and applies
-    /// resets.
+    /// Suspends and resumes tenants to match the configurations of the living hosts, deactivates
+    /// the versions of removed handlers, and applies resets.
     async fn reconcile(&self) -> Result<(), StoreError> {
-        let Services { registry, tenant_data, sandbox, .. } = &self.services;
+        let Services { registry, store, tenant_data, sandbox, .. } = &self.services;
         let _deciding = self.deciding.lock().await;
         let configured: Names = registry.active().config.tenants.keys().cloned().collect();
         let mut own = self.last_known.read(|known| known.own_tenants.clone());
@@ -87,9 +88,12 @@ impl TenantRemoval {
         own.extend(configured.iter().filter(|tenant| !self.is_suspended(tenant)).cloned());
         self.last_known.update(|known| known.own_tenants.clone_from(&own));
 
-        if self.suspend_tenants_without_host(&configured, &own).await? {
+        let histories = store.versions.list().await?.value;
+        let with_data = self.tenants_with_data(&histories);
+        if self.suspend_tenants_without_host(&configured, &own, &with_data).await? {
             self.last_known.update(|known| known.own_tenants = &own & &configured);
         }
+        handler_removal::reconcile(&self.services, &self.last_known, &histories).await?;
         self.services.update_handlers();
         Ok(())
     }
@@ -119,12 +123,12 @@ impl TenantRemoval {
         &self,
         configured: &Names,
         own: &Names,
+        with_data: &Names,
     ) -> Result<bool, StoreError> {
         let (store, records) = (&self.services.store, &self.services.tenant_data.records);
         let with_tokens = tenants_of(store.tokens.list().await?.into_iter().map(|it| it.name));
-        let with_data = self.tenants_with_data().await?;
 
-        let mut others = &with_tokens | &with_data;
+        let mut others = &with_tokens | with_data;
         others.extend(records.suspended_tenants());
         others.retain(|tenant| !configured.contains(tenant));
         if others.is_empty() {
@@ -158,12 +162,10 @@ impl TenantRemoval {
     }
 
     /// The tenants that have versions, settings or secrets.
-    async fn tenants_with_data(&self) -> Result<Names, StoreError> {
-        let mut histories = self.services.store.versions.list().await?.value;
-        histories.retain(|_, desired| desired.has_data());
-        Ok(tenants_of(
-            histories.into_keys().chain(self.services.tenant_data.handlers_with_values()),
-        ))
+    fn tenants_with_data(&self, histories: &BTreeMap<String, DesiredState>) -> Names {
+        let with_data = histories.iter().filter(|(_, desired)| desired.has_data());
+        let handlers = with_data.map(|(name, _)| name.clone());
+        tenants_of(handlers.chain(self.services.tenant_data.handlers_with_values()))
     }
 
     /// Returns whether the tenant had any tokens.

@@ -265,9 +265,9 @@ pub struct Answer {
     pub keeps_instance: bool,
     /// Whether the instance must get no more messages, only its last call.
     pub is_spent: bool,
-    /// The time until the instance's next background work, such as a timer, is due. The supervisor
-    /// uses this for only two decisions: whether to report lost work when the instance ends, and
-    /// which of the tenant's instances loses its connections when they run short.
+    /// The time until the instance's next timer is due, or zero if it has an exit hook. The
+    /// supervisor uses this only for decisions about this tenant's instances: when a last call
+    /// starts, whether to report lost work, and which connections to close if they run short.
     pub next_due: Option<Duration>,
 }
 

@@ -13,6 +13,8 @@ pub(crate) struct AbortSignal {
     /// Whether this call repeats one that was aborted. If memory is short, such calls are aborted
     /// last.
     pub(crate) is_repeat: bool,
+    /// When this last call began, if its instance ends to free memory.
+    evicted_at: Option<Instant>,
     /// When and why it was aborted.
     abort: Arc<SetOnce<(Instant, String)>>,
 }
@@ -21,18 +23,23 @@ impl AbortSignal {
     /// Creates the signal for a call that starts now.
     pub(crate) fn for_call() -> Self {
         static STARTED: AtomicU64 = AtomicU64::new(1);
-        Self { start_order: STARTED.fetch_add(1, Relaxed), is_repeat: false, abort: Arc::default() }
+        Self { start_order: STARTED.fetch_add(1, Relaxed), ..Self::for_deployment() }
     }
 
     pub(crate) fn for_repeated_call() -> Self {
         Self { is_repeat: true, ..Self::for_call() }
     }
 
+    /// Creates the signal for the last call of an instance that ends to free memory.
+    pub(crate) fn for_eviction() -> Self {
+        Self { evicted_at: Some(Instant::now()), ..Self::for_call() }
+    }
+
     /// Creates the signal for a deployment's work, which counts as older than all calls. The
     /// youngest work is aborted first. So if a bad version's calls fill the memory, they are
     /// aborted, and not the rollback that replaces that version.
     pub(crate) fn for_deployment() -> Self {
-        Self { start_order: 0, is_repeat: false, abort: Arc::default() }
+        Self { start_order: 0, is_repeat: false, evicted_at: None, abort: Arc::default() }
     }
 
     /// Younger work has a higher number.
@@ -54,8 +61,10 @@ impl AbortSignal {
         self.abort.get().map(|(_, reason)| reason.as_str())
     }
 
-    pub(crate) fn was_aborted_within(&self, duration: Duration) -> bool {
-        self.abort.get().is_some_and(|(time, _)| time.elapsed() < duration)
+    /// Whether the work was aborted or evicted less than this long ago.
+    pub(crate) fn began_to_end_within(&self, duration: Duration) -> bool {
+        let began = self.abort.get().map(|(time, _)| *time).or(self.evicted_at);
+        began.is_some_and(|time| time.elapsed() < duration)
     }
 
     /// Waits until the work is aborted, and returns the reason. Cancel-safe.

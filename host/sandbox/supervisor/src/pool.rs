@@ -7,9 +7,9 @@
 //! while a version's own calls wait, it gives up a slot only to a tenant or version that has
 //! clearly fewer. See docs/adr/0014.
 //!
-//! Dropping a slot gives its instance a *last call*, in which it finishes its background work. The
-//! slot stays occupied until that call ends. Only a lack of memory and a shutdown `discard` an
-//! instance without a last call.
+//! Dropping a slot gives its instance a last call. Other tenants can use the slot immediately, so
+//! none of them waits for that call, and it needn't be cut short. Until it ends, the instance counts
+//! towards its own tenant's limit and memory.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -43,9 +43,6 @@ pub(crate) struct Pool {
     idle: Mutex<Vec<IdleInstance>>,
     /// The calls that wait for a slot, in the order of their arrival.
     waiting: Mutex<Vec<WaitingCall>>,
-    /// The number of slots that will go to another tenant as soon as their last calls end. Until
-    /// then, the semaphore counts them as their old tenant's.
-    leaving: Arc<AtomicUsize>,
 }
 
 struct IdleInstance {
@@ -89,8 +86,8 @@ impl Pool {
     ) -> Arc<Self> {
         let size = settings.pool_sizes().instances(profile);
         let semaphore = tenants.add_pool(size, settings.max_instances);
-        let (idle, waiting, leaving) = Default::default();
-        let pool = Arc::new(Self { profile, size, semaphore, idle, waiting, leaving });
+        let (idle, waiting) = Default::default();
+        let pool = Arc::new(Self { profile, size, semaphore, idle, waiting });
         tenants.budget.add_pool(Arc::<Self>::downgrade(&pool));
         pool
     }
@@ -102,7 +99,7 @@ impl Pool {
         let (mut handed_over, mut eviction) = (None, None::<oneshot::Receiver<()>>);
         let slot = poll_fn(|cx| {
             let mut acquired = permit.poll_acquire(cx);
-            // Evict idle instances one at a time, and wait for each one's last call. There is no
+            // Evict idle instances one at a time, and wait until each slot is free. There is no
             // need to watch for instances that become idle later. While this call waits, `release`
             // doesn't keep a slot that the call could use, but hands it over or frees it.
             while acquired.is_pending()
@@ -138,10 +135,9 @@ impl Pool {
     /// Takes back the slot of a finished call. Keeps its instance as idle, hands the slot to a
     /// waiting call, or ends the instance to free the slot.
     pub(crate) fn release(&self, slot: InstanceSlot) {
-        if !slot.memory.as_ref().is_none_or(InstanceReservation::try_keep) {
-            return slot.discard();
-        }
-        if !slot.is_reusable() {
+        let is_reusable = slot.is_reusable();
+        let has_memory = slot.memory.as_ref().is_none_or(InstanceReservation::try_keep);
+        if !(has_memory && (is_reusable || slot.waits_for_timer())) {
             return;
         }
 
@@ -155,7 +151,7 @@ impl Pool {
         }
 
         drop(idle);
-        let Some(call) = self.next_call(&slot.group) else { return self.give_up(slot) };
+        let Some(call) = is_reusable.then(|| self.next_call(&slot.group)).flatten() else { return };
         // If the call has just stopped waiting, `send` fails and returns the slot, and dropping
         // that frees it.
         if slot.belongs_to(&call.group) {
@@ -171,11 +167,7 @@ impl Pool {
     /// another group that needs the slot more, and otherwise takes a call of this group. Returns
     /// `None` if the slot should go back to the semaphore, which chooses among the tenants.
     fn next_call(&self, group: &Arc<InstanceGroup>) -> Option<WaitingCall> {
-        // A tenant above its fair share gives up one slot at a time. That slot counts as the
-        // tenant's until its last call ends, so without `is_leaving`, the tenant would also lose
-        // every slot that it releases meanwhile.
-        let is_leaving = self.leaving.load(Relaxed) > 0;
-        if !is_leaving && self.semaphore.is_over_fair_share(group.tenant()) {
+        if self.semaphore.is_over_fair_share(group.tenant()) {
             return None;
         }
 
@@ -186,22 +178,6 @@ impl Pool {
         Some(waiting.remove(index))
     }
 
-    /// Frees the slot after its instance's last call. If another tenant waits for the slot, the
-    /// last call gets a short time limit.
-    fn give_up(&self, mut slot: InstanceSlot) {
-        if !self.semaphore.is_needed_by_other(slot.group.tenant()) {
-            return drop(slot);
-        }
-
-        slot.hurry();
-        let leaving = self.leaving.clone();
-        leaving.fetch_add(1, Relaxed);
-        slot.end_instance(move |slot| {
-            drop(slot);
-            leaving.fetch_sub(1, Relaxed);
-        });
-    }
-
     /// Ends the instance that was idle longest, to free a slot for this tenant. If the tenant has
     /// reached its limit, only ending one of that tenant's instances helps. Returns a channel that
     /// closes when the slot is free, or `None` if there is no such instance.
@@ -210,14 +186,15 @@ impl Pool {
         let mut idle = self.idle.lock();
         let index =
             idle.iter().position(|entry| any_tenant || entry.slot.group.tenant() == tenant)?;
-        let mut slot = idle.remove(index).slot;
+        let slot = idle.remove(index).slot;
         drop(idle);
 
-        if slot.group.tenant() != tenant {
-            slot.hurry();
-        }
         let (done, eviction) = oneshot::channel();
-        slot.end_instance(move |slot| drop((slot, done)));
+        if any_tenant {
+            drop((slot, done));
+        } else {
+            slot.end_instance(move |slot| drop((slot, done)));
+        }
         Some(eviction)
     }
 
@@ -225,7 +202,7 @@ impl Pool {
     pub(crate) fn end_expired(&self, idle_timeout: Duration) {
         drop(self.take_idle_if(|IdleInstance { slot, since }| {
             since.elapsed() >= idle_timeout
-                || !slot.is_reusable()
+                || !(slot.is_reusable() || slot.waits_for_timer())
                 || slot.instance.as_ref().is_some_and(RemoteInstance::has_surplus_connections)
         }));
     }
@@ -234,8 +211,9 @@ impl Pool {
         drop(self.take_idle_if(|entry| entry.slot.group.tenant() == tenant));
     }
 
+    /// Ends all idle instances without a last call.
     pub(crate) fn discard_all_idle(&self) {
-        self.take_idle_if(|_| true).into_iter().for_each(|entry| entry.slot.discard());
+        self.take_idle_if(|_| true).into_iter().for_each(|mut entry| entry.slot.instance = None);
     }
 
     fn take_idle_if(&self, matches: impl Fn(&IdleInstance) -> bool) -> Vec<IdleInstance> {
@@ -244,14 +222,18 @@ impl Pool {
 }
 
 impl IdleInstances for Pool {
-    fn drop_one(&self, tenant: usize) -> bool {
+    fn evict_one(&self, tenant: usize) -> bool {
         let mut idle = self.idle.lock();
         let index = idle.iter().position(|entry| {
             entry.slot.group.tenant() == tenant || entry.since.elapsed() >= SHORT_IDLE_TIMEOUT
         });
-        let removed = index.map(|index| idle.remove(index));
+        let Some(mut slot) = index.map(|index| idle.remove(index).slot) else { return false };
         drop(idle);
-        removed.map(|entry| entry.slot.discard()).is_some()
+
+        if let Some(instance) = &mut slot.instance {
+            instance.is_evicted = true;
+        }
+        true
     }
 }
 
@@ -295,16 +277,9 @@ impl InstanceSlot {
         self.instance.as_ref().is_some_and(RemoteInstance::is_reusable)
     }
 
-    /// Shortens the instance's last call, because another tenant waits for the slot.
-    fn hurry(&mut self) {
-        if let Some(instance) = &mut self.instance {
-            instance.must_hurry = true;
-        }
-    }
-
-    /// Frees the slot without a last call.
-    fn discard(mut self) {
-        self.instance = None;
+    /// Whether the instance stays idle although it gets no more messages.
+    fn waits_for_timer(&self) -> bool {
+        self.instance.as_ref().is_some_and(RemoteInstance::waits_for_timer)
     }
 
     /// Passes the empty slot to `then`, after its instance's last call.
@@ -334,9 +309,9 @@ impl InstanceSlot {
 
 impl Drop for InstanceSlot {
     fn drop(&mut self) {
-        // The instance must be gone before its slot counts as free.
         if let Some(instance) = self.instance.take() {
             let permit = self.permit.clone();
+            permit.leave();
             instance.end(self.memory.take(), move || drop(permit));
         }
         self.leave_group();
@@ -449,8 +424,9 @@ impl WarmPool {
         if self.policy == InstancePolicy::Fresh {
             return None;
         }
-        let fits =
-            |slot: &InstanceSlot| slot.belongs_to(&self.group) && slot.has_room_for(min_size);
+        let fits = |slot: &InstanceSlot| {
+            slot.belongs_to(&self.group) && slot.has_room_for(min_size) && !slot.waits_for_timer()
+        };
         loop {
             let mut idle = self.pool.idle.lock();
             let index = idle.iter().rposition(|entry| fits(&entry.slot))?;

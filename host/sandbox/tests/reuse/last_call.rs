@@ -127,15 +127,19 @@ async fn an_instance_gets_a_last_call_before_it_gives_up_its_slot() {
 }
 
 #[tokio::test]
-async fn a_last_call_is_short_if_another_tenant_needs_the_slot_and_the_loss_is_reported() {
+async fn another_tenant_neither_waits_for_a_last_call_nor_cuts_it_short() {
     let settings = SandboxSettings { max_instances: 1, ..common::settings() };
     let (sandbox, file) = (pumphouse_sandbox::start(settings).unwrap(), guest(0, SPINS));
-    let first = with_instance(&sandbox, spec("acme/evicted", &file)).await;
-    with_instance(&sandbox, spec("globex/waiting", &file)).await;
+    let (endless, other) = (spec("acme/evicted", &file), guest(0, RETURNS_ERROR));
+    let second = sandbox.load(spec("globex/waiting", &other)).await.unwrap();
+    let first = with_instance(&sandbox, HandlerSpec { limits: deadline_ms(5000), ..endless }).await;
 
-    // A busy machine may not start the call in time.
-    let cut_short = "background work failed: the last call didn't finish within 250ms";
-    assert_eq!(count(&first, cut_short) + count(&first, NO_LAST_CALL), 1);
+    assert_eq!(call(&second, "").await.result, Ok(Outcome::Ack));
+    assert_eq!(count(&first, "background work failed"), 0);
+
+    // This call must wait for its own tenant's last call, and then evict the other's idle instance.
+    assert_eq!(common::within_a_minute(call(&first, "")).await.result, Ok(Outcome::Ack));
+    assert_eq!(count(&first, "background work failed: the last call didn't finish within 5s"), 1);
     sandbox.shutdown();
 }
 
@@ -154,9 +158,9 @@ async fn a_removed_secret_prevents_the_last_call_but_a_changed_one_does_not() {
 }
 
 #[tokio::test]
-async fn a_trap_is_reported_as_a_loss_only_after_an_ack_and_with_work_that_is_due() {
+async fn a_trap_is_reported_as_a_loss_after_an_ack_however_late_the_timer_is_due() {
     let sandbox = common::small();
-    for (due_in, has_acked, expected) in [(0, true, 1), (0, false, 0), (u64::MAX, true, 0)] {
+    for (due_in, has_acked, expected) in [(0, true, 1), (0, false, 0), (3_600_000, true, 1)] {
         let file = guest(due_in, RETURNS_ERROR);
         let name = format!("acme/trap-{due_in}-{has_acked}");
         let handler = sandbox.load(spec(&name, &file)).await.unwrap();

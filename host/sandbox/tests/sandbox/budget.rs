@@ -15,7 +15,7 @@ use pumphouse_sandbox::{
     CompilerFailure, ComponentError, HandlerSpec, InstancePolicy, Limits, LoadedHandler, Sandbox,
     SandboxSettings, WorkerProgram,
 };
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::common::{
     self, call, component, eventually, guest, handler_with, no_deadline, read_wat, within_a_minute,
@@ -90,6 +90,31 @@ async fn calls_that_do_not_fit_are_repeated_and_no_worker_is_killed() {
         wait_until_short(&sandbox, "second", Shortage::Memory),
     );
     assert!(sandbox.tenants().iter().all(|status| status.workers.failures.is_empty()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_idle_instance_gets_its_last_call_if_another_tenant_needs_the_memory() {
+    // Without the regular cleanup, only the lack of memory can end the instance.
+    let settings = SandboxSettings { cleanup_interval: Duration::from_secs(600), ..settings(1024) };
+    let sandbox = pumphouse_sandbox::start(settings).unwrap();
+    let large = load(&sandbox, "large/fill", "conformance", no_deadline()).await;
+
+    // The handler's status shows the trap, and so that the last call has run.
+    let text = read_wat("handlers/last-call.wat").replace("    ;; LAST CALL", "(unreachable)");
+    let file = component(&handler_with(&text));
+    let instances = Some(InstancePolicy::Reused);
+    let spec = HandlerSpec { instances, ..HandlerSpec::new("small/buffer", &*file) };
+    let small = sandbox.load(spec).await.unwrap();
+    expect_acks(&small, 1, "").await;
+    // The worker now counts as idle.
+    sleep(Duration::from_millis(1200)).await;
+
+    let has_run =
+        || small.version().failed_requests().iter().any(|it| it.detail.contains("unreachable"));
+    tokio::select! {
+        _ = expect_acks(&large, 20, KEEP) => panic!("they have ended"),
+        () = eventually("the last call", has_run) => {}
+    }
 }
 
 /// A borrower is a tenant that uses more than its share of the memory while others don't need it.

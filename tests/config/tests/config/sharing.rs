@@ -21,6 +21,9 @@ fn verdict_with(top: &str, first: &str, handler: &str, second: &str) -> Option<S
         r#"{top}
         rocketmq.name_servers = ["mq:9876"]
         pubsub.project = "shop"
+        kafka.bootstrap_servers = ["kafka:9092"]
+        pgmq.url.env = "QUEUES_URL"
+        rabbitmq = {{ addresses = ["rabbit:5672"], username = "guest", password.env = "PASSWORD" }}
         tenants.acme.handlers = {{ a.component = "a.wasm", b.component = "b.wasm" }}
         tenants.globex.handlers.a.component = "a.wasm"
 
@@ -87,8 +90,9 @@ fn the_group_that_reads_dead_letters_follows_the_same_rules() {
 }
 
 #[test]
-fn two_tenants_cannot_read_one_source() {
+fn two_handlers_cannot_split_one_source() {
     let topic = rocketmq("orders", "g", "");
+    let kafka = r#"source.kafka = { topic = "q", group = "g", start = "earliest" }"#;
     for (first, second) in [
         ("source.embedded.queue = \"q\"", "source.embedded.queue = \"q\""),
         ("source.sqs.queue = \"q\"", "source.sqs.queue = \"arn:aws:sqs:eu-west-1:123456789012:q\""),
@@ -97,9 +101,12 @@ fn two_tenants_cannot_read_one_source() {
             "source.pubsub.subscription = \"projects/shop/subscriptions/work\"",
         ),
         (&topic, &topic),
+        (kafka, kafka),
+        ("source.rabbitmq.queue = \"q\"", "source.rabbitmq.queue = \"q\""),
+        ("source.pgmq.queue = \"q\"", "source.pgmq.queue = \"q\""),
     ] {
         let verdicts = ["acme/a", "acme/b", "globex/a"].map(|it| verdict(first, it, second));
-        assert_eq!(verdicts, [ACCEPTED, WARNING, ERROR], "{second}");
+        assert_eq!(verdicts, [ACCEPTED, ERROR, ERROR], "{second}");
     }
 }
 

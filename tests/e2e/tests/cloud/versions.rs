@@ -18,6 +18,7 @@ pumphouse_e2e::tests! {
     a_client_that_disconnects_leaves_no_unused_component_in_postgres: postgres,
     hosts_on_postgres_add_up_their_counts_and_judge_a_canary_without_the_command: postgres,
     a_tenant_is_suspended_while_no_host_on_postgres_has_it: postgres,
+    a_version_is_inactive_while_no_host_on_postgres_has_its_handler: postgres,
     a_host_that_missed_an_erasure_in_postgres_never_runs_the_erased_version: postgres,
 }
 
@@ -278,6 +279,27 @@ fn a_tenant_is_suspended_while_no_host_on_postgres_has_it() {
     for host in &[start(&own), new_host] {
         host.wait_until(TIMEOUT, "the version", || runs(host, ONE));
         assert_eq!(token_status(&own, &token), 200);
+    }
+}
+
+fn a_version_is_inactive_while_no_host_on_postgres_has_its_handler() {
+    let postgres = block_on(Postgres::start()).unwrap();
+    let url = block_on(postgres.create_database()).unwrap();
+    let [own, other, new] = [(); 3].map(|()| machine(&url, ""));
+    other.configure(&config("").replace("orders", "refunds"));
+
+    let own_host = start(&own);
+    let _ = deploy(&own, ONE, &[]).ok();
+    let other_host = start(&other);
+    assert!(other_host.log.with_message("version of removed handler deactivated").is_empty());
+    assert_eq!(own_host.stop(), 0);
+    other_host.wait_for_line("version of removed handler deactivated");
+
+    // Only the original host knows that the handler was never removed.
+    let new_host = start(&new);
+    assert!(!runs(&new_host, ONE));
+    for host in &[start(&own), new_host] {
+        host.wait_until(TIMEOUT, "the version", || runs(host, ONE));
     }
 }
 

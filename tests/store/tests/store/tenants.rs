@@ -106,7 +106,7 @@ async fn erasing_a_tenant_keeps_the_data_of_tenants_with_similar_names(hosts: Ho
         assert_eq!(b.dead_letters.erase_tenant("acme".into()).await, Ok(had_data));
     }
 
-    assert!(history(a).await.desired.is_erased() && history(a).await.entries.is_empty());
+    assert!(history(a).await.desired.is_withdrawn() && history(a).await.entries.is_empty());
     for tenant in tenants {
         let is_kept = [
             used(a, tenant).await > 0,

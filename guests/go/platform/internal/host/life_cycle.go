@@ -31,6 +31,8 @@ const (
 	// maxSearchedTimers limits how many timers reportNextDue looks at. It runs for each message, and a cache may have
 	// thousands of timers.
 	maxSearchedTimers = 64
+	// longAgo is a nanotime that has always passed. It isn't 0, which stands for no time.
+	longAgo int64 = 1
 )
 
 var errOpenWork = errors.New("the handler returned, but a request or command of one of its goroutines didn't finish " +
@@ -65,8 +67,12 @@ var IsOwnWork func() bool
 // sets it.
 var ReadInput func()
 
-// SendSIGTERM delivers that signal, and returns whether the program listens for it. The package os/signal sets it.
-var SendSIGTERM func() bool
+// SendSIGTERM delivers that signal, and ListensForSIGTERM says whether that would reach anything. The package os/signal
+// sets both.
+var (
+	SendSIGTERM       func()
+	ListensForSIGTERM = func() bool { return false }
+)
 
 func init() {
 	OnCallStart, OnCallEnd = startCall, endCall
@@ -240,10 +246,14 @@ func reportCutOffCommands() {
 	}
 }
 
-// reportNextDue tells the host when the next timer is due. If the instance ends without a last call, the host can then
-// report that this work was lost.
+// reportNextDue tells the host when the next timer is due. A listener for SIGTERM counts as due now. If the instance
+// ends without a last call, the host can then report that this work was lost.
 func reportNextDue() {
-	if due := findNextTimer(maxSearchedTimers); due != reportedDue {
+	due := longAgo
+	if !ListensForSIGTERM() {
+		due = findNextTimer(maxSearchedTimers)
+	}
+	if due != reportedDue {
 		reportedDue = due
 		setNextDue(due != 0, uint64(max(time.Duration(due-nanotime()), 0).Milliseconds()))
 	}
@@ -258,7 +268,8 @@ func runLastCall(limitMilliseconds uint32) unsafe.Pointer {
 	runDueWork()
 	// Finish the timers before SIGTERM, because a shutdown hook may close a client that they need.
 	finishTimers(time.Duration(limitMilliseconds) * time.Millisecond / 2)
-	if SendSIGTERM != nil && SendSIGTERM() {
+	if ListensForSIGTERM() {
+		SendSIGTERM()
 		finishTimers(timeLeft() / 2)
 	}
 	reportCutOffRequests()

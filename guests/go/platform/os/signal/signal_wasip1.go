@@ -11,8 +11,6 @@ import (
 // watchSignalLoop.
 func init() {
 	watchSignalLoop = nil
-	host.SendSIGTERM = func() bool {
-		process(syscall.SIGTERM)
-		return handlers.ref[syscall.SIGTERM] > 0
-	}
+	host.SendSIGTERM = func() { process(syscall.SIGTERM) }
+	host.ListensForSIGTERM = func() bool { return handlers.ref[syscall.SIGTERM] > 0 }
 }

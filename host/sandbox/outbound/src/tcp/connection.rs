@@ -61,6 +61,10 @@ struct ConnectionData {
     /// The estimated memory for TLS, in bytes. `None` before `start_tls`.
     tls_memory: Option<usize>,
     has_output_ended: bool,
+    /// Whether the current call has written to it.
+    is_written_by_call: bool,
+    /// Whether the guest has ever read anything from it.
+    has_received: bool,
     /// Whether the guest has dropped the connection. The connection stays open until it has sent
     /// the bytes that it accepted.
     is_dropped: bool,
@@ -78,7 +82,8 @@ enum State {
     Dialing(Dial, Option<Box<ClientConnection>>),
     Open(Stream),
     Failed(Failure),
-    /// The guest has dropped the connection, and nothing is left to send.
+    /// The guest has dropped the connection, and nothing is left to send. Or a call that used the
+    /// connection has failed.
     Closed,
 }
 
@@ -97,6 +102,8 @@ impl TcpConnection {
             state: State::Closed,
             tls_memory: None,
             has_output_ended: false,
+            is_written_by_call: false,
+            has_received: false,
             is_dropped: false,
             unanswered_since: Some(Instant::now()),
             waiter: None,
@@ -148,6 +155,7 @@ impl TcpConnection {
         };
         if bytes.as_ref().is_none_or(|bytes| !bytes.is_empty()) {
             connection.unanswered_since = None;
+            connection.has_received = true;
         }
         connection.shared.traffic.add_received(bytes.as_ref().map_or(0, Vec::len));
         Ok(bytes)
@@ -199,7 +207,20 @@ impl TcpConnection {
     /// Forgets the previous call's unanswered writes. Otherwise the idle time between calls would
     /// count as waiting for the server, and be logged as a timeout.
     pub(super) fn begin_call(&self) {
-        self.0.lock().unanswered_since = None;
+        let mut connection = self.0.lock();
+        connection.unanswered_since = None;
+        connection.is_written_by_call = false;
+    }
+
+    /// Closes the connection if the current call may have left a reply or a transaction in it. That
+    /// isn't the case if the server never answers, as with syslog. To the guest, it looks as if the
+    /// server had closed the connection.
+    pub(super) fn close_if_used_by_call(&self) {
+        let mut connection = self.0.lock();
+        let is_used = connection.is_written_by_call && connection.has_received;
+        if is_used && matches!(connection.state, State::Open(_)) {
+            connection.state = State::Closed;
+        }
     }
 
     pub(super) fn report_if_silent(&self) {
@@ -260,6 +281,7 @@ impl ConnectionData {
         };
 
         let accepted = result.map_err(|error| self.fail_with(&error))?;
+        self.is_written_by_call = true;
         self.unanswered_since.get_or_insert_with(Instant::now);
         self.shared.traffic.add_sent(accepted);
         Ok(accepted)

@@ -131,6 +131,12 @@ impl TcpConnections {
         }
     }
 
+    /// Closes the connections that this call may have left in a bad state. The server then rolls
+    /// back an open transaction, so that the instance's last call can't commit it.
+    pub fn close_used_by_call(&self) {
+        self.open.lock().iter().for_each(TcpConnection::close_if_used_by_call);
+    }
+
     /// Reports the servers that haven't answered this call. Call it if the call has failed.
     pub fn report_silent_servers(&self) {
         self.open.lock().iter().for_each(TcpConnection::report_if_silent);

@@ -3,7 +3,7 @@
 //!
 //! Each tenant with work has an equal *share* of the memory. It may borrow more while memory is
 //! free. When memory is full, the tenants above their share must *pay*: their idle instances are
-//! dropped, and their calls or compilers are aborted. A tenant's guests run in its worker process,
+//! evicted, and their calls or compilers are aborted. A tenant's guests run in its worker process,
 //! and a version is one deployed component of a handler.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -33,7 +33,8 @@ const MAX_FILES_PERCENT: u64 = 50;
 
 /// The memory that a worker needs without any instance.
 const WORKER_BYTES: u64 = 4 << 20;
-/// A process gets this much time to end aborted work, and to free a dropped instance.
+/// A process gets this much time to end aborted work, and to free a dropped instance. An evicted
+/// instance gets as much for its last call, before that call may be aborted like any other.
 pub(super) const MAX_FREEING_TIME: Duration = Duration::from_secs(2);
 
 pub(super) type ReservationId = u64;
@@ -194,6 +195,7 @@ impl Accounts {
                 let own = self.entries.values().filter(|entry| entry.tenant == tenant);
                 own.filter_map(|entry| Some((entry.bytes, entry.abort.as_ref()?)))
                     .filter(|(_, signal)| !signal.is_aborted() && signal.is_repeat == is_repeat)
+                    .filter(|(_, signal)| !signal.began_to_end_within(MAX_FREEING_TIME))
             };
             let largest = candidates().map(|(bytes, _)| bytes).max().filter(|bytes| *bytes > 0)?;
             let large = candidates().filter(|(bytes, _)| *bytes >= largest / 2);
@@ -220,8 +222,9 @@ impl Accounts {
         freed.sum()
     }
 
+    /// Includes the evicted instances, whose last calls will free their memory too.
     fn aborted_entries(&self) -> impl Iterator<Item = &Entry> {
-        let is_ending = |signal: &AbortSignal| signal.was_aborted_within(MAX_FREEING_TIME);
+        let is_ending = |signal: &AbortSignal| signal.began_to_end_within(MAX_FREEING_TIME);
         self.entries.values().filter(move |entry| entry.abort.as_ref().is_some_and(is_ending))
     }
 

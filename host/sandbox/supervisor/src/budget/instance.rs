@@ -196,7 +196,7 @@ impl InstanceReservation {
         recent.outbox = recent.outbox.max(outbox.needed());
     }
 
-    /// Keeps the memory for the next call. Returns false if the instance should be dropped instead,
+    /// Keeps the memory for the next call. Returns false if the instance should end instead,
     /// because other work waits for memory.
     pub(crate) fn try_keep(&self) -> bool {
         let VersionBudget { tenant, instances, .. } = &*self.version;

@@ -22,11 +22,11 @@ use crate::os::{self, ProcessId};
 /// the cause.
 const ABORT_REMEMBERED_FOR: Duration = Duration::from_secs(10);
 
-/// A pool that keeps instances between their calls. The budget drops those first if memory is full.
+/// A pool that keeps instances between their calls. The budget evicts those first if memory is full.
 pub(crate) trait IdleInstances: Send + Sync {
-    /// Drops one idle instance. It either belongs to this tenant, or has been idle for a while.
+    /// Ends one idle instance. It either belongs to this tenant, or has been idle for a while.
     /// Returns whether there was one.
-    fn drop_one(&self, tenant: usize) -> bool;
+    fn evict_one(&self, tenant: usize) -> bool;
 }
 
 #[derive(Debug)]
@@ -115,23 +115,23 @@ impl Budget {
         self.accounts.lock().headroom()
     }
 
-    /// If memory is full, drops idle instances and aborts work until enough will be free. `asker`
+    /// If memory is full, evicts idle instances and aborts work until enough will be free. `asker`
     /// is the tenant that has just got more.
     pub(super) fn make_room(&self, asker: Option<usize>) {
         loop {
             let tenants = self.accounts.lock().who_must_pay(asker);
             if !tenants
                 .into_iter()
-                .any(|tenant| self.drop_idle(tenant) || self.abort(tenant, asker))
+                .any(|tenant| self.evict_idle(tenant) || self.abort(tenant, asker))
             {
                 return;
             }
         }
     }
 
-    fn drop_idle(&self, tenant: usize) -> bool {
+    fn evict_idle(&self, tenant: usize) -> bool {
         let pools = self.pools.lock().clone();
-        pools.iter().filter_map(Weak::upgrade).any(|pool| pool.drop_one(tenant))
+        pools.iter().filter_map(Weak::upgrade).any(|pool| pool.evict_one(tenant))
     }
 
     /// Aborts one call or compiler of the tenant, if the tenant must still free memory. Returns

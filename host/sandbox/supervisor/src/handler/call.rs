@@ -90,7 +90,7 @@ impl VersionContext {
         if let Some((memory, outbox)) = slot.memory.as_mut().zip(outbox) {
             memory.record_call(finished.report.usage.memory_peak, &outbox);
         }
-        if slot.instance.is_some() {
+        if slot.instance.is_some() && self.instances.policy == InstancePolicy::Reused {
             self.component.pool.release(slot);
             self.remote.computing.notify();
         }

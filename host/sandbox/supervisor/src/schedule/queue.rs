@@ -50,6 +50,9 @@ struct TenantState<W> {
     unit_cost: u64,
     max_slots: usize,
     held: usize,
+    /// Its instances that have given up their slots, and are in their last calls. They count only
+    /// towards `max_slots`.
+    leaving: usize,
     waiting: BTreeMap<u64, W>,
     /// The tenant's current entry in `ready`.
     entry: Option<QueueEntry>,
@@ -76,7 +79,7 @@ impl<W> FairQueue<W> {
     pub(crate) fn try_acquire(&mut self, tenant: usize) -> bool {
         let has_free_slot = self.held < self.capacity;
         let Some(state) = self.tenants.get_mut(tenant) else { return false };
-        if !has_free_slot || state.held >= state.max_slots || !state.waiting.is_empty() {
+        if !has_free_slot || state.is_at_limit() || !state.waiting.is_empty() {
             return false;
         }
         self.grant(tenant);
@@ -114,6 +117,28 @@ impl<W> FairQueue<W> {
             state.held = state.held.saturating_sub(1);
         }
         self.update_entry(tenant);
+    }
+
+    /// Frees a slot for other tenants. It counts towards its tenant's own limit until
+    /// [`Self::finish_leaving`].
+    pub(crate) fn start_leaving(&mut self, tenant: usize) {
+        if let Some(state) = self.tenants.get_mut(tenant) {
+            state.leaving += 1;
+        }
+        self.release(tenant);
+    }
+
+    pub(crate) fn finish_leaving(&mut self, tenant: usize) {
+        if let Some(state) = self.tenants.get_mut(tenant) {
+            state.leaving = state.leaving.saturating_sub(1);
+        }
+        self.update_entry(tenant);
+    }
+
+    /// The tenant's calls that wait only because all slots are taken.
+    pub(crate) fn waiting_for_host(&self, tenant: usize) -> impl Iterator<Item = &W> {
+        let state = self.tenants.get(tenant).filter(|state| !state.is_at_limit());
+        state.into_iter().flat_map(|state| state.waiting.values())
     }
 
     /// Gives a free slot to the next waiting call and returns the call's data.
@@ -154,13 +179,9 @@ impl<W> FairQueue<W> {
         !self.ready.is_empty() || self.waiting(tenant) > 0
     }
 
-    pub(crate) fn is_needed_by_other(&self, tenant: usize) -> bool {
-        self.ready.iter().any(|entry| entry.tenant != tenant)
-    }
-
     /// Why the tenant's calls must wait, if they do.
     pub(crate) fn limited_by(&self, tenant: usize) -> LimitedBy {
-        let at_limit = self.tenants.get(tenant).is_some_and(|state| state.held >= state.max_slots);
+        let at_limit = self.tenants.get(tenant).is_some_and(TenantState::is_at_limit);
         if at_limit { LimitedBy::Tenant } else { LimitedBy::Host }
     }
 
@@ -186,7 +207,18 @@ impl<W> FairQueue<W> {
 
 impl<W> TenantState<W> {
     fn new() -> Self {
-        Self { unit_cost: BASE_COST, max_slots: 1, held: 0, waiting: BTreeMap::new(), entry: None }
+        Self {
+            unit_cost: BASE_COST,
+            max_slots: 1,
+            held: 0,
+            leaving: 0,
+            waiting: BTreeMap::new(),
+            entry: None,
+        }
+    }
+
+    fn is_at_limit(&self) -> bool {
+        self.held + self.leaving >= self.max_slots
     }
 
     fn usage(&self) -> u128 {
@@ -196,7 +228,7 @@ impl<W> TenantState<W> {
     fn queue_entry(&self, tenant: usize) -> Option<QueueEntry> {
         let (ticket, _) = self.waiting.first_key_value()?;
         let entry = QueueEntry { usage: self.usage(), ticket: *ticket, tenant };
-        (self.held < self.max_slots).then_some(entry)
+        (!self.is_at_limit()).then_some(entry)
     }
 }
 

@@ -5,6 +5,7 @@
 //! releases the slot or queue entry of a dropped call.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::task::{Context, Poll, Waker};
 
 use parking_lot::Mutex;
@@ -41,13 +42,13 @@ impl FairSemaphore {
     /// Operators choose a tenant's limit with `host.max_instances` in mind, but some pools are
     /// smaller than that, and one tenant could fill them. So the limit shrinks with the pool: a
     /// limit of 256 of 512 instances becomes 128 in a pool of 256. It doesn't shrink below the
-    /// default share.
+    /// default share. It never exceeds the capacity, which is also the size of a worker's own pool.
     fn max_slots(&self, limits: &TenantLimits) -> usize {
         let default_share = self.capacity / DEFAULT_SHARE_DIVISOR;
         let Some(limit) = limits.instances else { return default_share };
 
         let scaled = limit.saturating_mul(self.capacity) / self.max_instances;
-        limit.min(scaled.max(default_share))
+        limit.min(scaled.max(default_share)).min(self.capacity)
     }
 
     /// How many of the tenant's calls wait for a slot.
@@ -64,14 +65,17 @@ impl FairSemaphore {
         self.queue.lock().is_contended(tenant)
     }
 
-    /// Whether a call of another tenant waits that could use a slot of this one.
-    pub(crate) fn is_needed_by_other(&self, tenant: usize) -> bool {
-        self.queue.lock().is_needed_by_other(tenant)
-    }
-
     /// Whether this tenant should give a slot to another one that has clearly fewer.
     pub(crate) fn is_over_fair_share(&self, tenant: usize) -> bool {
         self.queue.lock().is_over_fair_share(tenant)
+    }
+
+    /// Ends what [`Permit::leave`] began. That frees no slot, so the tenant's calls may now wait for
+    /// the host instead of their own limit. They are woken, so that they can evict idle instances.
+    fn finish_leaving(&self, tenant: usize) {
+        self.update(|queue| queue.finish_leaving(tenant));
+        let waiting = Vec::from_iter(self.queue.lock().waiting_for_host(tenant).cloned());
+        waiting.into_iter().for_each(Waker::wake);
     }
 
     /// Applies a change, then wakes the calls that got a slot. It releases the lock first, because
@@ -92,6 +96,7 @@ pub(crate) struct Permit {
     semaphore: Arc<FairSemaphore>,
     tenant: usize,
     state: PermitState,
+    has_left: AtomicBool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -104,7 +109,15 @@ enum PermitState {
 
 impl Permit {
     pub(crate) fn new(semaphore: Arc<FairSemaphore>, tenant: usize) -> Self {
-        Self { semaphore, tenant, state: PermitState::Idle }
+        Self { semaphore, tenant, state: PermitState::Idle, has_left: AtomicBool::new(false) }
+    }
+
+    /// Gives the slot back for other tenants. Until the permit is dropped, it still counts towards
+    /// its own tenant's limit.
+    pub(crate) fn leave(&self) {
+        if self.state == PermitState::Holding && !self.has_left.swap(true, Relaxed) {
+            self.semaphore.update(|queue| queue.start_leaving(self.tenant));
+        }
     }
 
     /// Waits for a slot. After returning `Pending`, the call stays in the queue until it gets a
@@ -138,6 +151,9 @@ impl Drop for Permit {
         let tenant = self.tenant;
         match self.state {
             PermitState::Idle => {}
+            PermitState::Holding if *self.has_left.get_mut() => {
+                self.semaphore.finish_leaving(tenant)
+            }
             PermitState::Holding => self.semaphore.update(|queue| queue.release(tenant)),
             PermitState::Waiting(ticket) => self.semaphore.update(|queue| {
                 // The call may have been given a slot without noticing it yet.

@@ -3,7 +3,7 @@
 //! `ConnectionTable`.
 //!
 //! An instance keeps its connections between calls. If the host closes them to make room, the
-//! instance gets no more calls.
+//! instance gets no more messages.
 
 use std::pin::pin;
 use std::sync::{Arc, Weak};
@@ -82,7 +82,7 @@ impl TcpLimits {
     }
 
     /// Closes the connections of all idle instances of the tenants that match. Those instances get
-    /// no more calls.
+    /// no more messages.
     pub(crate) fn close_idle(&self, must_close: impl Fn(&str) -> bool) {
         for limit in self.0.lock().iter().filter_map(Weak::upgrade) {
             if must_close(tenant_of(&limit.handler)) {
@@ -122,8 +122,8 @@ impl VersionConnections {
         }
     }
 
-    /// Counts a last call, in which an instance finishes its background work. It needn't wait for
-    /// room, because the instance has its connections already.
+    /// Counts a last call, in which an instance finishes its background work. It doesn't wait for
+    /// room, because most instances have their connections already.
     pub(crate) fn admit_last_call(&self) -> AdmittedCall {
         self.limit.table.lock().add_call(self.id);
         AdmittedCall { limit: self.limit.clone(), version: self.id }
@@ -187,6 +187,10 @@ impl InstanceConnections {
     /// Begins another call. Returns false if the instance's connections are closed.
     pub(crate) fn begin_call(&self, call: &AbortSignal) -> bool {
         self.limit.table.lock().begin_call(self.id, call.clone())
+    }
+
+    pub(crate) fn begin_last_call(&self, call: &AbortSignal) {
+        self.limit.table.lock().begin_last_call(self.id, call.clone());
     }
 
     /// Whether the instance has ever asked for a connection that a rule allows.

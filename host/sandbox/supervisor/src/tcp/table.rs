@@ -2,9 +2,9 @@
 //! rule of the handler's `grants.tcp` has a limit.
 //!
 //! An instance keeps its connections between calls. To make room, the table *retires* an idle
-//! instance: it closes the connections, and the instance is never called again. It avoids that if
-//! the instance has *due work*, such as a timer that fires soon. Such work runs in the instance's
-//! last call, which has no message.
+//! instance: it closes the connections, and the instance gets no more messages. It avoids that if
+//! the instance has *due work*, such as a timer that fires soon. That work would have to reconnect
+//! in the instance's last call, and some clients never do.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -29,6 +29,8 @@ pub(crate) enum CallEnd {
     Done,
     /// Like `Done`, but the instance has due work, which closing its connections would cut off.
     WithDueWork,
+    /// The instance gets no more messages, only its last call.
+    Spent,
     /// It has deferred its message, or failed. A broken connection may be the cause.
     Failed,
 }
@@ -67,9 +69,8 @@ struct Instance {
     is_in_first_call: bool,
     has_connected: bool,
     has_due_work: bool,
-    /// Set if the instance ended a call with far more connections than the other instances, while
-    /// calls were waiting for room. It then gets no more messages.
-    is_in_the_way: bool,
+    /// Whether it gets no more messages.
+    is_spent: bool,
 }
 
 enum State {
@@ -78,7 +79,7 @@ enum State {
         id: u64,
         since: Instant,
     },
-    /// The host has closed its connections. Such an instance is never called again.
+    /// The host has closed its connections. Such an instance gets only its last call.
     Retired,
 }
 
@@ -109,7 +110,7 @@ impl Instance {
         if let State::Idle { id, .. } = self.state { Some(id) } else { None }
     }
 
-    /// Closes the instance's connections, so that it gets no more calls. Does nothing to an
+    /// Closes the instance's connections, so that it gets no more messages. Does nothing to an
     /// instance without connections.
     fn retire(&mut self) {
         if !self.connections.is_empty() {
@@ -177,7 +178,7 @@ impl ConnectionTable {
 
     fn usable_instances(&self, version: u64) -> impl Iterator<Item = &Instance> {
         let own = self.instances.values().filter(move |it| it.version == version);
-        own.filter(|it| !matches!(it.state, State::Retired))
+        own.filter(|it| it.running_call().is_some() || self.takes_messages(it))
     }
 
     /// Estimates the connections that all versions need for a rule, if the version `asker` starts
@@ -214,7 +215,7 @@ impl ConnectionTable {
             is_in_first_call: true,
             has_connected: false,
             has_due_work: false,
-            is_in_the_way: false,
+            is_spent: false,
         };
         self.instances.insert(id, instance);
         id
@@ -231,8 +232,11 @@ impl ConnectionTable {
     /// fail one message. So when a call fails in an instance that has connected, all instances that
     /// have connected and are idle at that time get no more messages.
     pub(super) fn is_reusable(&self, instance: u64) -> bool {
-        let Some(instance) = self.instances.get(&instance) else { return false };
-        !instance.is_in_the_way
+        self.instances.get(&instance).is_some_and(|instance| self.takes_messages(instance))
+    }
+
+    fn takes_messages(&self, instance: &Instance) -> bool {
+        !instance.is_spent
             && instance
                 .idle_id()
                 .is_some_and(|id| !instance.has_connected || id > self.last_failure)
@@ -250,13 +254,19 @@ impl ConnectionTable {
 
     /// Begins another call of an idle instance. Returns false if the instance is retired.
     pub(super) fn begin_call(&mut self, instance: u64, call: AbortSignal) -> bool {
-        let instance = self.instances.get_mut(&instance);
-        let Some(instance) = instance.filter(|it| it.idle_id().is_some()) else { return false };
+        let is_idle = self.instances.get(&instance).is_some_and(|it| it.idle_id().is_some());
+        if is_idle {
+            self.begin_last_call(instance, call);
+        }
+        is_idle
+    }
 
+    /// Like [`Self::begin_call`], but also for a retired instance, which may connect again.
+    pub(super) fn begin_last_call(&mut self, instance: u64, call: AbortSignal) {
+        let Some(instance) = self.instances.get_mut(&instance) else { return };
         instance.state = State::Running(call);
         self.may_have_waiting |= instance.connections.iter().any(|it| !it.is_allowed);
         self.allow_waiting();
-        true
     }
 
     pub(super) fn has_connected(&self, instance: u64) -> bool {
@@ -265,6 +275,7 @@ impl ConnectionTable {
 
     pub(super) fn end_call(&mut self, id: u64, end: CallEnd) {
         let now = self.next_id();
+        // An instance is in the way if it has far more connections than the others while calls wait.
         let is_in_the_way = self.full_rule.is_some_and(|rule| self.has_far_more(id, rule));
         let Some(instance) = self.instances.get_mut(&id) else { return };
 
@@ -281,7 +292,7 @@ impl ConnectionTable {
         instance.has_due_work = end == CallEnd::WithDueWork;
         instance.is_in_first_call = false;
         instance.state = State::Idle { id: now, since: Instant::now() };
-        instance.is_in_the_way = is_in_the_way;
+        instance.is_spent = is_in_the_way || end == CallEnd::Spent;
         // An instance with due work isn't retired, because its last call needs the connections.
         if is_in_the_way && !instance.has_due_work {
             instance.retire();

@@ -1,7 +1,4 @@
 //! The host's handle for an instance that stays in a tenant's worker process between its calls.
-//!
-//! Before such an instance ends, it may get a *last call*. That call has no message, and lets the
-//! instance finish its background work, such as timers.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -22,13 +19,11 @@ use crate::tenant::VersionLog;
 /// watchdog kills it. It covers the instance's stack, tables, handles and requests.
 pub(super) const INSTANCE_OVERHEAD: u64 = 8 * MIB;
 
-/// Background work that is due within this time would still run in a last call. Our language
-/// runtimes wait for timers during the first half of that call.
+/// Our language runtimes wait for timers during the first half of a last call.
 const DUE_SOON: Duration = Duration::from_secs(MAX_LAST_CALL_TIME.as_secs() / 2);
 
-const NO_LAST_CALL: &str = "an instance ended without its last call, or with a short one, so its \
-    timers didn't fire; \
-    a failed call, a revoked grant, or a lack of resources does that";
+const NO_LAST_CALL: &str = "an instance ended without its last call, although it had a timer or an \
+    exit hook; a crash, an exceeded limit, an aborted call or a revoked grant does that";
 
 /// Dropping this ends the instance immediately, and reports the background work that this cuts off.
 /// [`Self::end`] gives it a last call first.
@@ -40,14 +35,15 @@ pub(crate) struct RemoteInstance {
     pub(super) log: Arc<VersionLog>,
     /// Keeps the component loaded for the last call. `None` if the instance takes no last call.
     pub(super) code: Option<Arc<RemoteCode>>,
-    /// Whether another tenant waits for this instance's place in the pool. If so, the last call is
-    /// short.
-    pub(crate) must_hurry: bool,
+    /// Whether it ends because other work needs its memory.
+    pub(crate) is_evicted: bool,
+    /// Whether a call has failed after the instance had connected to a server.
+    pub(super) has_failed_with_connections: bool,
     /// When its next background work is due, according to its worker.
-    next_due: Option<Instant>,
-    /// Whether the instance has acknowledged a message. Until then, all its messages will be
-    /// delivered again, so ending it loses no work.
-    has_acked: bool,
+    pub(super) next_due: Option<Instant>,
+    /// Whether the instance has acknowledged or rejected a message. Until then, all its messages
+    /// will be delivered again, so ending it loses no work.
+    pub(super) has_finished_message: bool,
     /// Whether the instance must get no more messages, only its last call.
     is_spent: bool,
     /// The worker that the instance's latest call was assigned to. A message whose earlier call was
@@ -67,17 +63,22 @@ impl RemoteInstance {
     ) -> Self {
         let handle = ObjectHandle::new(&code.handle.workers);
         let memory = code.max_memory + INSTANCE_OVERHEAD;
-        worker.state.lock().add_object(handle.id, ObjectEntry { memory, ..ObjectEntry::default() });
+        let awaits_last_call = version.has_last_call;
+        worker.state.lock().add_object(
+            handle.id,
+            ObjectEntry { memory, awaits_last_call, ..ObjectEntry::default() },
+        );
         Self {
             handle,
             tcp,
             worker: worker.clone(),
             version: version.clone(),
             log,
-            code: version.has_last_call.then(|| code.clone()),
-            must_hurry: false,
+            code: awaits_last_call.then(|| code.clone()),
+            is_evicted: false,
+            has_failed_with_connections: false,
             next_due: None,
-            has_acked: false,
+            has_finished_message: false,
             is_spent: false,
             assignment: None,
         }
@@ -87,27 +88,42 @@ impl RemoteInstance {
         self.handle.id
     }
 
-    /// Begins another call. Returns false if the host has closed the instance's connections. It
-    /// must then not be called, because many clients never reconnect.
+    /// Begins the call for another message. Returns false if the host has closed the instance's
+    /// connections, because many clients never reconnect.
     pub(super) fn begin_call(&self, abort: &AbortSignal) -> bool {
         self.tcp.as_ref().is_none_or(|tcp| tcp.begin_call(abort))
     }
 
     pub(super) fn record_answer(&mut self, answer: &Answer, assignment: Assignment) {
-        self.set_next_due(answer.next_due);
-        self.has_acked |= answer.result.as_ref().is_ok_and(|it| it.0.contains(&Outcome::Ack));
+        let is_final = |outcome: &Outcome| !outcome.is_deferral();
+        self.next_due = answer.next_due.and_then(|delay| Instant::now().checked_add(delay));
+        self.has_finished_message |=
+            answer.result.as_ref().is_ok_and(|it| it.0.iter().any(is_final));
         self.is_spent = answer.is_spent;
         self.assignment = Some(assignment);
     }
 
-    pub(super) fn set_next_due(&mut self, delay: Option<Duration>) {
-        self.next_due = delay.and_then(|delay| Instant::now().checked_add(delay));
+    /// The time until its next background work is due. `None` if ending it can lose no work.
+    fn time_until_work(&self) -> Option<Duration> {
+        let due = self.next_due.filter(|_| self.has_finished_message)?;
+        Some(due.saturating_duration_since(Instant::now()))
     }
 
-    /// Whether ending it now, without a last call, would lose background work.
+    /// Whether its last call would have work to do if it started now.
     pub(super) fn has_due_work(&self) -> bool {
-        let is_soon = |due: Instant| due.saturating_duration_since(Instant::now()) <= DUE_SOON;
-        self.has_acked && self.next_due.is_some_and(is_soon)
+        self.time_until_work().is_some_and(|time| time <= DUE_SOON)
+    }
+
+    /// Whether it gets no more messages, but should stay until its next timer is due. A last call
+    /// fires only the timers that are due soon, so starting it now could lose that timer's work.
+    pub(crate) fn waits_for_timer(&self) -> bool {
+        let idle_timeout = self.handle.workers.launcher.idle_timeout;
+        self.time_until_work().is_some_and(|time| !time.is_zero() && time <= idle_timeout)
+            && self.code.is_some()
+            && self.assignment.as_ref().is_some_and(|it| !it.is_separate)
+            && !self.version.cancel_last_calls.is_cancelled()
+            && self.worker.takes_work()
+            && !self.is_reusable()
     }
 
     /// Whether it may get another message.
@@ -126,7 +142,7 @@ impl RemoteInstance {
 
 impl Drop for RemoteInstance {
     fn drop(&mut self) {
-        if self.has_due_work() {
+        if self.time_until_work().is_some() {
             self.log.report_background_failure(NO_LAST_CALL);
         }
     }

@@ -5,6 +5,9 @@
 //! module ends idle workers, and then the processes of the tenants that use more than an equal
 //! share. This must happen before the kernel kills a process for lack of memory, because Kubernetes
 //! then ends the whole container.
+//!
+//! An idle worker whose instances await their last calls isn't simply ended. While memory is short,
+//! the pool ends those instances within a moment, and the worker follows.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -43,7 +46,7 @@ impl Reclaimer {
         self.limit_sockets(workers);
         let headroom = self.limit_memory(workers);
         if self.budget.is_short_of(Shortage::Memory) {
-            end_largest_idle(workers, MemoryUsage::total);
+            end_largest_dispensable(workers, MemoryUsage::total);
         }
         self.rotate(workers);
 
@@ -57,7 +60,7 @@ impl Reclaimer {
         let sockets = |usage: MemoryUsage| usage.sockets;
         let max = self.budget.machine_memory / 100 * MAX_SOCKET_PERCENT;
         while workers.iter().map(|worker| worker.memory().sockets).sum::<u64>() > max {
-            if !end_largest_idle(workers, sockets) {
+            if !end_largest_dispensable(workers, sockets) {
                 kill_largest(workers, sockets);
             }
         }
@@ -80,41 +83,46 @@ impl Reclaimer {
                 self.budget.kill_compiler(tenant)
                     || kill_largest(&Vec::from_iter(own.cloned()), MemoryUsage::total)
             };
-            let has_freed_memory = end_largest_idle(workers, MemoryUsage::total)
-                || self.budget.tenants_above_share().into_iter().any(kill_for);
+            let has_freed_memory = end_largest_dispensable(workers, MemoryUsage::total)
+                || self.budget.tenants_above_share().into_iter().any(kill_for)
+                || workers.iter().any(|worker| worker.end_if_idle());
             if !has_freed_memory {
                 return 0;
             }
         }
     }
 
-    /// If threads or files are short, frees some without interrupting a call. Ends an idle worker,
-    /// or else retires the oldest one.
+    /// If threads or files are short, frees some without interrupting a call. Ends a dispensable
+    /// worker, or else retires an idle one, or else the oldest one.
     fn rotate(&mut self, workers: &[Arc<Worker>]) {
         let is_short = self.budget.is_short_of(Shortage::Threads)
             || self.budget.is_short_of(Shortage::OpenFiles);
-        if !is_short || workers.iter().any(|worker| worker.end_if_idle()) {
+        if !is_short || workers.iter().any(|it| it.is_dispensable() && it.end_if_idle()) {
             self.rotated_at = Instant::now();
-        } else if self.rotated_at.elapsed() >= ROTATION_INTERVAL {
+            return;
+        }
+
+        let active = workers.iter().filter(|worker| !worker.is_retired());
+        let Some(next) = active.min_by_key(|it| (it.is_busy(), it.started_at)) else { return };
+        if !next.is_busy() || self.rotated_at.elapsed() >= ROTATION_INTERVAL {
             self.rotated_at = Instant::now();
-            let active = workers.iter().filter(|worker| !worker.is_retired());
-            if let Some(oldest) = active.min_by_key(|worker| worker.started_at) {
-                oldest.retire();
-            }
+            next.retire();
         }
     }
 }
 
-/// Ends the idle worker with the largest `size`. Returns whether there was one.
-fn end_largest_idle(workers: &[Arc<Worker>], size: fn(MemoryUsage) -> u64) -> bool {
-    let idle = workers.iter().filter(|worker| !worker.is_busy());
-    largest(idle, size).is_some_and(|worker| worker.end_if_idle())
+/// Ends the dispensable worker with the largest `size`. Returns whether there was one.
+fn end_largest_dispensable(workers: &[Arc<Worker>], size: fn(MemoryUsage) -> u64) -> bool {
+    let dispensable = workers.iter().filter(|worker| worker.is_dispensable());
+    largest(dispensable, size).is_some_and(|worker| worker.end_if_idle())
 }
 
 /// Kills the worker with the largest `size`, even if it is busy. Returns whether there was one.
 fn kill_largest(workers: &[Arc<Worker>], size: fn(MemoryUsage) -> u64) -> bool {
     let Some(worker) = largest(workers.iter(), size) else { return false };
-    worker.end(Some(WorkerFailure::OutOfMemory));
+    if !worker.end_if_idle() {
+        worker.end(Some(WorkerFailure::OutOfMemory));
+    }
     true
 }
 

@@ -113,29 +113,31 @@ impl RemoteCode {
             return Err(workers.blame(message, &assignment));
         };
         workers.forget_interruption(message);
-        // A spent instance gets no more messages, only a last call for its background work.
-        answer.is_spent |= assignment.is_separate || call.purpose != Purpose::HandleAndKeep;
+        let has_failed =
+            answer.result.as_ref().map_or(true, |it| it.0.iter().any(Outcome::is_deferral));
+        // After a failure, the instance's connections may be broken. The worker checks this too,
+        // but it doesn't see every failure: the host turns an answer that arrives too late into a
+        // fault.
+        let may_be_broken = has_failed && tcp.as_ref().is_some_and(|tcp| tcp.has_connected());
+        answer.is_spent |= may_be_broken
+            || assignment.is_separate
+            || call.purpose != Purpose::HandleAndKeep
+            || call.abort.is_aborted();
         if let Some(instance) = &mut instance {
             instance.record_answer(&answer, assignment);
+            instance.has_failed_with_connections = may_be_broken;
         }
 
         if let Some(tcp) = tcp {
-            let has_failed =
-                answer.result.as_ref().map_or(true, |it| it.0.iter().any(Outcome::is_deferral));
-            // After a failure, the instance's connections may be broken, so it must not be reused.
-            // The worker checks this too, but it doesn't see every failure: the host turns an
-            // answer that arrives too late into a fault.
-            answer.keeps_instance &= !(has_failed && tcp.has_connected());
             tcp.end_call(match &instance {
-                _ if has_failed => CallEnd::Failed,
+                _ if may_be_broken => CallEnd::Failed,
+                _ if answer.is_spent => CallEnd::Spent,
                 Some(instance) if instance.has_due_work() => CallEnd::WithDueWork,
                 _ => CallEnd::Done,
             });
         }
 
-        if !answer.keeps_instance || call.abort.is_aborted() {
-            return Ok((answer, None));
-        }
+        let instance = instance.filter(|_| answer.keeps_instance);
         Ok((answer, instance))
     }
 

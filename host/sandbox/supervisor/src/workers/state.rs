@@ -148,6 +148,8 @@ pub(super) struct ObjectEntry {
     pub(super) memory: u64,
     /// The result of creating the object. `None` for an instance, which its first call creates.
     pub(super) creation: Option<Creation>,
+    /// Whether it is an instance that needs its worker for a last call.
+    pub(super) awaits_last_call: bool,
     /// Opens a version's connections. `None` for other objects.
     pub(super) connector: Option<Arc<Connector>>,
     /// Takes the worker's reports of how many of a version's calls are computing.

@@ -109,6 +109,12 @@ impl Worker {
         is_idle
     }
 
+    /// Whether ending it now would interrupt no task, and cost no instance its last call.
+    pub(super) fn is_dispensable(&self) -> bool {
+        let state = self.state.lock();
+        !state.is_busy() && !state.objects.values().any(|object| object.awaits_last_call)
+    }
+
     /// How many of its tasks can compute now.
     pub(super) fn max_computing(&self) -> usize {
         self.state.lock().watchdog.tasks().min(self.max_running)

@@ -24,6 +24,9 @@ use crate::languages::{self, built};
 in_languages! {
     an_ack_waits_for_a_request_but_not_for_a_timer: go javascript python;
     the_last_call_fires_timers_and_then_runs_the_exit_hooks: go javascript python;
+    the_exit_hooks_run_after_a_failure_with_a_socket: go javascript python;
+    a_distant_timer_fires_after_a_failure_with_a_socket: javascript;
+    an_exit_hook_that_cannot_run_is_reported: go javascript python;
     background_work_cannot_publish: go javascript python;
     an_error_of_background_work_is_reported_and_fails_no_message: javascript python;
     an_uncaught_error_replaces_the_instance_after_its_last_call: javascript;
@@ -108,6 +111,16 @@ impl Probe {
         assert_eq!(report.result, Ok(Outcome::Ack), "{action}");
     }
 
+    /// Makes a call fail in an instance that has a TCP connection.
+    async fn fail_with_socket(&self, language: &str) {
+        self.ack("command").await;
+        // An unknown action throws an exception, but it would crash Go's probe.
+        let id = if language == "go" { "retry" } else { "background" };
+        let invocation = Invocation { source: "probe".into(), ..common::invocation(id, "unknown") };
+        let report = self.handler.version().call(invocation).await;
+        assert!(report.result.as_ref().map_or(true, Outcome::is_deferral), "{report:?}");
+    }
+
     /// Changes a setting. That creates a new version of the handler, and so ends the old version's
     /// instance.
     fn replace_version(&self) {
@@ -170,6 +183,31 @@ async fn the_last_call_fires_timers_and_then_runs_the_exit_hooks(language: &'sta
     // Let the last call end, because only then would a failure be reported.
     pause().await;
     assert_eq!(probe.failures(), [""; 0]);
+}
+
+async fn the_exit_hooks_run_after_a_failure_with_a_socket(language: &'static str) {
+    let probe = Probe::load(language).await;
+    probe.ack("exit-hook").await;
+    probe.fail_with_socket(language).await;
+    eventually("the exit hook", || probe.notes() == ["reply\n", "exit"]).await;
+}
+
+async fn a_distant_timer_fires_after_a_failure_with_a_socket(language: &'static str) {
+    let probe = Probe::load(language).await;
+    probe.ack("flush-timer").await;
+    probe.fail_with_socket(language).await;
+    eventually("the timer", || probe.notes() == ["reply\n", "flushed"]).await;
+}
+
+async fn an_exit_hook_that_cannot_run_is_reported(language: &'static str) {
+    // Go's probe listens for SIGTERM from its start.
+    for (action, reports) in [("request", usize::from(language == "go")), ("exit-hook", 1)] {
+        let probe = Probe::load(language).await;
+        probe.ack(action).await;
+        probe.handler.cancel_last_calls();
+        probe.replace_version();
+        assert_eq!(probe.failures().len(), reports, "{action}: {:?}", probe.failures());
+    }
 }
 
 async fn background_work_cannot_publish(language: &'static str) {

@@ -70,20 +70,22 @@ impl Code {
         let has_returned =
             matches!(report.result, Ok(_) | Err(Fault { kind: FaultKind::Error, .. }));
         instance.end_call();
-        // An instance is sound, and may be called again, if the handler has returned an outcome or
-        // an error, and can't have left a TCP connection in a bad state. A spent instance gets no
-        // more messages, and is kept only for a last call, in which it finishes its background
-        // work.
-        let is_sound = !matches!(call.purpose, Purpose::LastCall(_))
-            && has_returned
-            && match &report.result {
-                Ok(outcomes) => outcomes.iter().all(|outcome| tcp.allows_reuse(Some(outcome))),
-                Err(_) => tcp.allows_reuse(None),
-            };
+        let has_sound_connections = match &report.result {
+            Ok(outcomes) => outcomes.iter().all(|outcome| tcp.allows_reuse(Some(outcome))),
+            Err(_) => tcp.allows_reuse(None),
+        };
+        if !has_sound_connections {
+            tcp.close_used_by_call();
+        }
+
+        // An instance can still run if the handler has returned an outcome or an error. A spent
+        // one gets no more messages, and is kept only for its last call.
+        let can_run = has_returned && !matches!(call.purpose, Purpose::LastCall(_));
         let is_spent = call.purpose != Purpose::HandleAndKeep
+            || !has_sound_connections
             || instance.guest().has_retired
             || instance.should_be_replaced();
-        let keeps_instance = is_sound && (!is_spent || instance.has_last_call());
+        let keeps_instance = can_run && (!is_spent || instance.has_last_call());
         let next_due = instance.guest().next_due;
         let next_due = next_due.map(|due| due.saturating_duration_since(Instant::now()));
         // Drop the connections and an unneeded instance before the slicer finishes, so that the

@@ -8,6 +8,7 @@
 mod commit;
 mod digest;
 mod quota;
+mod removal;
 mod settings;
 mod store;
 
@@ -23,6 +24,7 @@ use utoipa::ToSchema;
 pub use self::commit::GitCommit;
 pub use self::digest::{Digest, Hasher};
 pub use self::quota::{ComponentSizes, Quota};
+pub use self::removal::HandlerRemoval;
 pub use self::settings::{LastRun, Permissions, Setting, SettingChange, Settings};
 pub use self::store::{ChangeRequest, Snapshot, Versions};
 
@@ -51,7 +53,8 @@ pub struct DesiredState {
     /// Counts all changes, including those of settings.
     #[serde(rename = "change_count")]
     pub revision: u64,
-    /// The version that handles the messages. Absent before the first deployment.
+    /// The version that handles the messages. Absent before the first deployment, and after a
+    /// `removal`.
     pub active: Option<Digest>,
     /// A new version that gets a share of the messages.
     pub canary: Option<Canary>,
@@ -61,20 +64,35 @@ pub struct DesiredState {
     /// Changes whenever the settings do. Absent if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settings_digest: Option<Digest>,
+    /// Set from the handler's removal from the configuration until its next deployment or rollback.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub removal: Option<HandlerRemoval>,
 }
 
 impl DesiredState {
-    /// Whether the handler had versions, which were erased with its tenant. A history that the
-    /// store has lost looks different: its `number` is 0.
+    /// Whether the handler had versions, which were erased with its tenant or deactivated by its
+    /// removal. A history that the store has lost looks different: its `number` is 0.
     #[must_use]
-    pub fn is_erased(&self) -> bool {
+    pub fn is_withdrawn(&self) -> bool {
         self.number > 0 && self.active.is_none()
     }
 
     /// Whether the handler has a version or a setting.
     #[must_use]
     pub fn has_data(&self) -> bool {
-        self.active.is_some() || self.settings_digest.is_some()
+        self.active.is_some() || self.removal.is_some() || self.settings_digest.is_some()
+    }
+
+    /// Whether [`History::record_removal`] would change anything.
+    #[must_use]
+    pub fn needs_removal(&self, is_certain: bool) -> bool {
+        self.active.is_some() || (is_certain && self.has_uncertain_removal())
+    }
+
+    /// Whether [`History::undo_uncertain_removal`] would change anything.
+    #[must_use]
+    pub fn has_uncertain_removal(&self) -> bool {
+        self.removal.as_ref().is_some_and(|removal| !removal.is_certain)
     }
 }
 
@@ -345,7 +363,8 @@ impl History {
     /// permissions that it had then.
     fn activate(&mut self, digest: &Digest, permissions: &Permissions) -> Option<LastRun> {
         let last_run = self.last_runs.remove(digest);
-        if let Some(replaced) = self.desired.active.replace(digest.clone())
+        let removed = self.desired.removal.take().map(|removal| removal.digest);
+        if let Some(replaced) = self.desired.active.replace(digest.clone()).or(removed)
             && replaced != *digest
         {
             let (settings, permissions) = (self.settings.clone(), permissions.clone());
@@ -417,11 +436,14 @@ impl History {
 
     /// The version that a rollback returns to by default: the last one that was active before and
     /// wasn't rolled back. While a canary runs, the result is the active version, so the rollback
-    /// only ends the canary.
+    /// only ends the canary. After a removal, it is the version that the removal has deactivated.
     ///
     /// # Errors
     /// There is no such version, or the latest change was already a rollback.
     pub fn previous(&self) -> Result<Digest, ChangeError> {
+        if let Some(removal) = &self.desired.removal {
+            return Ok(removal.digest.clone());
+        }
         let active = self.desired.active.clone().ok_or(ChangeError::NoEarlierVersion)?;
         if self.desired.canary.is_some() {
             return Ok(active);
@@ -468,7 +490,7 @@ impl History {
     /// The entry that made the active version active.
     #[must_use]
     pub fn last_activation(&self) -> Option<&HistoryEntry> {
-        self.activations().next_back()
+        self.activations().next_back().filter(|_| self.desired.active.is_some())
     }
 
     /// The latest entry about a version.

@@ -1,6 +1,7 @@
 //! The documentation and the packages agree with the program.
 
 pub(crate) mod any_component;
+pub(crate) mod background_work;
 #[cfg(feature = "cloud")]
 pub(crate) mod batches;
 pub(crate) mod consumers;

@@ -15,6 +15,7 @@ pumphouse_e2e::tests! {
     the_tokens_of_a_removed_tenant_never_work_again,
     a_later_tenant_gets_nothing_of_an_erased_one,
     a_tenant_that_returns_waits_until_it_is_restored,
+    a_handler_that_returns_waits_for_a_deployment_or_a_rollback,
     on_linux_a_reset_replaces_the_worker_and_the_compiled_code,
     an_upload_beyond_the_quota_is_refused,
 }
@@ -140,6 +141,34 @@ fn a_tenant_that_returns_waits_until_it_is_restored() {
 
     let _ = command(&["tenants", "restore", "acme"]).ok();
     host.wait_until(TIMEOUT, "the call", || env.done_ids().len() == 1);
+}
+
+fn a_handler_that_returns_waits_for_a_deployment_or_a_rollback() {
+    let with = config(&["acme"]);
+    let without = with.replace("work", "other");
+    let env = TestEnv::new(&with);
+    let is_undeployed = |host: &Host| host.status_of("handlers", HANDLER)["digest"] == "";
+    let host = start(&env);
+    let _ = deploy(&env, "conformance").ok();
+
+    reload(&env, &host, &without);
+    host.wait_for_line("version of removed handler deactivated");
+    reload(&env, &host, &with);
+    env.publish("acme", &done());
+    assert!(is_undeployed(&host));
+    assert!(!env.for_handler(HANDLER, &["history"]).ok().stdout.contains("active"));
+    let _ = env.for_handler(HANDLER, &["rollback"]).ok();
+    host.wait_until(TIMEOUT, "the call", || env.done_ids().len() == 1);
+
+    // The same must hold if the file changes while no host runs.
+    host.kill();
+    env.configure(&without);
+    start(&env).kill();
+    env.configure(&with);
+    let host = start(&env);
+    assert!(is_undeployed(&host));
+    let _ = deploy(&env, "version_one").ok();
+    assert!(!is_undeployed(&host));
 }
 
 fn on_linux_a_reset_replaces_the_worker_and_the_compiled_code() {
