@@ -10,8 +10,7 @@ use std::fmt;
 use std::iter::successors;
 use std::time::Duration;
 
-use crate::Reason;
-use crate::policy::{Backoff, Budget, Destinations, Jitter};
+use crate::policy::{Backoff, Budget, Jitter};
 
 /// A source or destination. Two spellings of the same queue have the same address.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -39,7 +38,7 @@ pub enum Rule {
     F3 = 3,
     /// Messages may be retried forever.
     F4 = 4,
-    /// A destination is missing, or leads back to its source.
+    /// A destination leads back to its source.
     F5 = 5,
     /// Messages are retried without a delay.
     F6 = 6,
@@ -120,7 +119,7 @@ pub struct SubscriptionInfo {
     pub window: Option<Duration>,
     /// How long one delivery can take: the handler's deadline and the lease's margin.
     pub lease: Duration,
-    /// `dead_letter`.
+    /// `dead_letter`, if it names a queue or topic.
     pub dead_letter: Option<Address>,
     /// `invalid_message`.
     pub invalid_message: Option<Address>,
@@ -150,12 +149,11 @@ pub fn review(subscriptions: &[SubscriptionInfo]) -> Vec<Finding> {
 }
 
 fn review_subscription(info: &SubscriptionInfo, all: &[SubscriptionInfo]) -> Vec<Finding> {
-    let checks: [(Rule, Option<String>); 7] = [
+    let checks: [(Rule, Option<String>); 6] = [
         (Rule::F1, suspicious_budget(info)),
         (Rule::F2, native_limit_first(info).or_else(|| advisory_limit_passed(info))),
         (Rule::F3, budget_unenforceable(info, all)),
         (Rule::F4, unbounded(info)),
-        (Rule::F5, discards(info)),
         (Rule::F6, no_backoff(info)),
         (Rule::F7, marks_expire_early(info)),
     ];
@@ -256,27 +254,6 @@ fn unbounded(info: &SubscriptionInfo) -> Option<String> {
         format!(
             "subscription `{}` retries without a limit: set max_deliveries, retry.window or both",
             info.name
-        )
-    })
-}
-
-/// Warns if some rejected messages have no destination.
-fn discards(info: &SubscriptionInfo) -> Option<String> {
-    let configured = Destinations {
-        dead_letter: info.dead_letter.is_some(),
-        invalid_message: info.invalid_message.is_some(),
-    };
-    let lost: Vec<&str> = Reason::ALL
-        .into_iter()
-        .filter(|reason| configured.choose(*reason).is_none())
-        .map(Reason::label)
-        .collect();
-
-    (!lost.is_empty()).then(|| {
-        format!(
-            "subscription `{}` has no dead_letter destination: rejected messages (reasons: {}) are discarded",
-            info.name,
-            lost.join(", ")
         )
     })
 }

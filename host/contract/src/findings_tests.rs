@@ -75,16 +75,6 @@ fn each_rule_reports_its_own_finding() {
             "keeps its delivery count",
         ),
         (SubscriptionInfo { budget: Budget::Unlimited, ..valid("a") }, F4, "without a limit"),
-        (
-            SubscriptionInfo { dead_letter: None, ..valid("a") },
-            F5,
-            "unacceptable, delivery-error, none",
-        ),
-        (
-            SubscriptionInfo { dead_letter: None, invalid_message: Some(queue("i")), ..valid("a") },
-            F5,
-            "(reasons: delivery-error, none)",
-        ),
         (SubscriptionInfo { backoff: Duration::ZERO, ..valid("a") }, F6, "without backoff"),
         (SubscriptionInfo { backoff: Duration::ZERO, ..windowed() }, F6, "without backoff"),
         (

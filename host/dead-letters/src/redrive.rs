@@ -461,7 +461,7 @@ fn check_publishing(target: &Target, pump: &Pump, message: &Message) -> Result<(
     } else if !binding.condition.matches(&mut MessageFields::new(message)) {
         "it doesn't match the handler's `when`"
     } else if subscription.sinks.may_discard() {
-        "the subscription has no `dead_letter`, so another rejection could discard it"
+        "the host wouldn't keep its next dead letter, so another rejection could lose it"
     } else if may_be_duplicate {
         "`deduplicate.key` could drop it as a duplicate"
     } else if binding.has_marks_in_database() {

@@ -76,9 +76,8 @@ pub(crate) struct HostOptions {
     pub(crate) backoff: Backoff,
     pub(crate) window: Option<Duration>,
     pub(crate) on_fault: OnFault,
+    /// `None` for `"discard"`.
     pub(crate) dead_letter: Option<Role>,
-    /// Without a `dead_letter`: whether the key is left out, instead of being `"discard"`.
-    pub(crate) uses_store: bool,
     pub(crate) invalid_message: Option<Role>,
     /// The handler's `grants.publish`: the name and the queue of each destination.
     pub(crate) publishes_to: Vec<(&'static str, Role)>,
@@ -122,7 +121,6 @@ impl Default for HostOptions {
             window: None,
             on_fault: OnFault::Defer,
             dead_letter: Some(Role::DeadLetter),
-            uses_store: false,
             invalid_message: Some(Role::Invalid),
             publishes_to: Vec::new(),
             reads: Role::Source,
@@ -185,7 +183,7 @@ impl HostOptions {
                 role.map(|role| format!("{key} = {}", backend.sink_value(&queues.queue(role)))),
             );
         }
-        if self.dead_letter.is_none() && !self.uses_store {
+        if self.dead_letter.is_none() {
             lines.push("dead_letter = 'discard'".to_owned());
         }
         lines.extend(self.deduplicate_by.map(|name| format!("deduplicate.key = 'header:{name}'")));

@@ -94,6 +94,8 @@ pub struct SubscriptionView<'a> {
     /// Its destinations for rejected messages, each with its key in the file, such as
     /// `dead_letter`.
     pub sinks: Vec<(&'static str, &'a SinkConfig)>,
+    /// Whether it has `dead_letter = "discard"`.
+    pub discards: bool,
     /// Where its handlers may publish, each with the path of its table.
     pub publishes_to: Vec<(String, &'a Endpoint)>,
     /// The maximum number of messages that are handled concurrently.

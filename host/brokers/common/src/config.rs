@@ -19,6 +19,9 @@ use crate::{Provision, ProvisionError, Settings};
 /// The key of the embedded broker. It has one connection, which stays open until the host stops.
 pub const EMBEDDED: &str = "embedded";
 
+/// The key of the queues in the host's store. No broker may have it.
+pub const STORE: &str = "store";
+
 const LOOPBACK: [&str; 3] = ["localhost", "127.0.0.1", "[::1]"];
 
 /// What the host needs to know about a kind of broker. Start with [`BrokerInfo::new`].
@@ -44,8 +47,8 @@ pub struct BrokerInfo {
     /// Advice for warnings: why a source may have no delivery count, and what to do about it (F-3).
     pub counting_advice: &'static str,
     /// A phrase for messages to the operator, such as `a dead-letter exchange`. It names the
-    /// broker's feature that takes a rejected message if the subscription has no destination for it
-    /// (C-12). `None` if the broker has no such feature.
+    /// broker's feature that takes a rejected message if the subscription names no destination for
+    /// it (C-12). `None` if the broker has no such feature.
     pub rejection_route: Option<&'static str>,
     /// Whether a delivery says when its message was first delivered (S-3).
     pub reports_first_delivery: bool,
@@ -152,6 +155,12 @@ impl ConnectionConfig {
     #[must_use]
     pub fn is_embedded(&self) -> bool {
         self.broker.key == EMBEDDED
+    }
+
+    /// Whether this stands for the queues in the host's store.
+    #[must_use]
+    pub fn is_store(&self) -> bool {
+        self.broker.key == STORE
     }
 
     /// Whether both connections reach the same broker, as far as their sections show.

@@ -190,8 +190,8 @@ pub struct SourceInfo {
     pub max_message_bytes: Option<usize>,
     /// Whether the broker counts deliveries, if that depends on its settings.
     pub counts_deliveries: Option<bool>,
-    /// Where the broker sends a rejected message that has no destination (C-12), such as
-    /// `the exchange failed`.
+    /// Where the broker keeps a message that the host rejects there, such as `the exchange failed`.
+    /// That takes the place of the store (C-12).
     pub routes_rejections_to: Option<String>,
     /// What the source is, such as `quorum queue` or `topic with 4 partitions`.
     pub description: Option<String>,

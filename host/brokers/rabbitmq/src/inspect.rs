@@ -14,6 +14,7 @@ use crate::routing;
 use crate::settings::{Kind, Purpose, Route, SinkSpec, SourceSpec};
 
 const DEFAULT_CONSUMER_TIMEOUT: Duration = Duration::from_mins(30);
+const MOVES_AT_MOST_ONCE: &str = "it moves rejected messages at most once, so a failure can lose them; set `dead_letter`, or give a quorum queue the `dead-letter-strategy` `at-least-once` and the `overflow` `reject-publish`";
 
 pub(crate) fn setting(queue: &str, text: &str) -> Warning {
     Warning::Setting(format!("queue {queue}: {text}"))
@@ -48,24 +49,29 @@ pub(crate) async fn source(
     if let Limit::Moves(deliveries) = Limit::of(queue, spec) {
         info.native_limit = Some(deliveries);
     }
-    info.warnings.extend(receiving(queue, spec).iter().map(|text| setting(&spec.queue, text)));
+    info.warnings.extend(receiving(queue).iter().map(|text| setting(&spec.queue, text)));
     let Some(route) = &queue.dead_letter_route else { return info };
 
     let to = describe(route);
     if queue.has_ttl {
         info.description = Some(format!("{description}; moves expired messages to {to}"));
     }
-    info.routes_rejections_to = Some(to);
-    let (moves_to, warning) = find_dead_letters(client, spec, queue, route).await;
-    info.warnings.extend(warning);
-    info.native_queue = moves_to.map(|name| match config.native_dead_letter() {
+    let target = find_target(client, spec, queue, route).await;
+    info.warnings.extend(target.warning);
+    info.native_queue = target.queue.map(|name| match config.native_dead_letter() {
         Some(sink) if sink.endpoint.name == name => sink.endpoint.clone(),
         _ => Endpoint {
             provision: Provision::Assume,
             ..SinkSpec::to_queue(&name).into_endpoint(&config.endpoint.connection)
         },
     });
-    if !spec.has_dead_letter {
+    if target.takes_rejections {
+        info.routes_rejections_to = Some(to);
+    }
+    if target.takes_rejections && !spec.has_dead_letter {
+        if !queue.confirms_moves {
+            info.warnings.push(setting(&spec.queue, MOVES_AT_MOST_ONCE));
+        }
         info.warnings.extend(check_loop(client, &spec.queue, route).await);
     }
     info
@@ -128,7 +134,7 @@ pub(crate) fn any_queue(
 }
 
 /// The warnings that apply only to a subscription.
-fn receiving(queue: &Queue, spec: &SourceSpec) -> Vec<String> {
+fn receiving(queue: &Queue) -> Vec<String> {
     let mut texts = Vec::new();
     if queue.has_single_consumer {
         texts.push("it has `x-single-active-consumer`, but the host doesn't keep the order of messages; concurrent calls and retries change it".to_owned());
@@ -137,9 +143,6 @@ fn receiving(queue: &Queue, spec: &SourceSpec) -> Vec<String> {
         texts.push(format!(
             "`consumer-timeout` takes a message back after {timeout:?}, which aborts all calls; keep `limits.deadline` below half of that"
         ));
-    }
-    if queue.dead_letter_route.is_some() && !queue.confirms_moves && !spec.has_dead_letter {
-        texts.push("it moves rejected messages at most once, so a failure can lose them; set `dead_letter`, or give a quorum queue the `dead-letter-strategy` `at-least-once` and the `overflow` `reject-publish`".to_owned());
     }
     texts
 }
@@ -152,52 +155,56 @@ fn describe(route: &Route) -> String {
     }
 }
 
-/// Returns the queue behind the dead-letter exchange, so that the host can report how many dead
-/// letters wait there (S-7). Also returns a warning if that queue is unknown or missing, or has
-/// messages that nobody expects there.
-async fn find_dead_letters(
-    client: &Client,
-    spec: &SourceSpec,
-    queue: &Queue,
-    route: &Route,
-) -> (Option<String>, Option<Warning>) {
+/// What is behind a queue's dead-letter exchange.
+struct Target {
+    /// Its only queue, so that the host can report how many dead letters wait there (S-7).
+    queue: Option<String>,
+    /// False if rejected messages would be lost there, or nobody would look for them.
+    takes_rejections: bool,
+    /// Says that the queue is unknown or missing, or has messages that nobody expects there.
+    warning: Option<Warning>,
+}
+
+async fn find_target(client: &Client, spec: &SourceSpec, queue: &Queue, route: &Route) -> Target {
     let (name, to) = (&spec.queue, describe(route));
     let unknown = |reason: &str| {
-        Some(Warning::Unverified(format!(
+        let warning = Warning::Unverified(format!(
             "queue {name}: RabbitMQ moves dead letters to {to}, and their number is unknown ({reason}); set `management_port` and route them to one queue, or name it in `native.dead_letter.queue`"
-        )))
+        ));
+        Target { queue: None, takes_rejections: true, warning: Some(warning) }
     };
-    let lost =
-        |problem| Some(setting(name, &format!("RabbitMQ moves dead letters to {to}, {problem}")));
+    let lost = |queue, problem| {
+        let warning = setting(name, &format!("RabbitMQ moves dead letters to {to}, {problem}"));
+        Target { queue, takes_rejections: false, warning: Some(warning) }
+    };
 
     let found = match limit::moves_to(queue, spec) {
         Some(known) => Ok(vec![known.to_owned()]),
         None => routing::queues_behind(client, route).await,
     };
     let target = match found.as_deref() {
-        Ok([only]) if only == name => return (None, None),
-        Ok([only]) => only,
-        Ok([]) => {
-            return (None, lost("which has no queue for them, so they can be lost; bind one"));
+        Ok([only]) if only == name => {
+            return Target { queue: None, takes_rejections: true, warning: None };
         }
-        Ok(_) => return (None, unknown("several queues can get them")),
-        Err(error) => return (None, unknown(&error.text)),
+        Ok([only]) => only,
+        Ok([]) => return lost(None, "which has no queue for them, so they can be lost; bind one"),
+        Ok(_) => return unknown("several queues can get them"),
+        Err(error) => return unknown(&error.text),
     };
 
-    // The host creates `NAME.dropped` to catch the messages that RabbitMQ would drop from the queue
-    // `NAME`. Warn about messages there, unless the subscription sends them there on purpose: by
-    // naming that queue as a destination, or by having no `dead_letter`.
-    let should_be_empty =
-        *target == spec.dropped_queue() && spec.has_dead_letter && !spec.uses_dropped_queue;
+    // The host creates `NAME.dropped` only to catch the messages that RabbitMQ would drop from the
+    // queue `NAME`.
+    let should_be_empty = *target == spec.dropped_queue() && !spec.uses_dropped_queue;
+    let queue = Some(target.clone());
     let warning = match none_if_missing(management::get_depth(client, target).await) {
-        Ok(None) => lost("which does not exist, so they can be lost; create it"),
+        Ok(None) => return lost(queue, "which does not exist, so they can be lost; create it"),
         Ok(Some(Some(1..))) if should_be_empty => Some(dropped_messages(name, target)),
         Ok(_) => None,
         Err(Error { text, .. }) => Some(Warning::Unverified(format!(
             "queue {target}: its number of dead letters is unknown ({text}); check that queue's nodes"
         ))),
     };
-    (Some(target.clone()), warning)
+    Target { queue, takes_rejections: !should_be_empty, warning }
 }
 
 /// Warns if RabbitMQ has moved dead letters on, to the queue that catches what it would drop.

@@ -14,8 +14,9 @@ use crate::routing::matches;
 use crate::settings::{Purpose, SinkSpec, SourceSpec};
 
 pub(crate) fn review(subscriptions: &mut [SubscriptionView<'_>], report: &Report<'_>) {
+    let sources = Vec::from_iter(subscriptions.iter().map(|it| it.source.endpoint.clone()));
     for subscription in &mut *subscriptions {
-        review_one(subscription, report);
+        review_one(subscription, &sources, report);
     }
     for subscription in &*subscriptions {
         let source = &subscription.source;
@@ -38,7 +39,7 @@ pub(crate) fn review(subscriptions: &mut [SubscriptionView<'_>], report: &Report
 
 /// Copies the facts that a source needs from its subscription into the `SourceSpec`. Then checks
 /// the delivery limit, and looks for loops.
-fn review_one(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
+fn review_one(subscription: &mut SubscriptionView<'_>, sources: &[Endpoint], report: &Report<'_>) {
     let Some(spec) = subscription.source.endpoint.settings.get::<SourceSpec>() else { return };
     let purpose = Purpose::Subscription {
         budget: subscription.delivery_limit,
@@ -49,7 +50,8 @@ fn review_one(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
     };
     let has_dead_letter = subscription.sinks.iter().any(|(key, _)| *key == "dead_letter");
     let is_dropped = |to| subscription.source.failed_messages.iter().any(|it| is_same(it, to));
-    let uses_dropped_queue = destinations(subscription).any(|(_, to)| is_dropped(to));
+    let uses_dropped_queue = subscription.discards
+        || destinations(subscription).map(|(_, to)| to).chain(sources).any(is_dropped);
     let spec = SourceSpec { purpose, has_dead_letter, uses_dropped_queue, ..spec.clone() };
 
     check_limit(subscription, &spec, report);
@@ -127,9 +129,9 @@ fn check_dropped_is_not_shared(
     }
 }
 
-/// Reports a loop (F-5) through `NAME.dropped`. Without `dead_letter`, RabbitMQ moves `owner`'s
-/// rejected messages there. A subscription that reads that queue may pass them on, until they reach
-/// `owner`'s source again.
+/// Reports a loop (F-5) through `NAME.dropped`. If a subscription reads that queue, and `owner` has
+/// no `dead_letter`, RabbitMQ moves `owner`'s rejected messages there. The reader may pass them on,
+/// until they reach `owner`'s source again.
 fn check_loop_through(
     dropped: &Endpoint,
     owner: &SubscriptionView<'_>,

@@ -48,13 +48,13 @@ pub(crate) struct SourceSpec {
     /// Whether a retry on a classic queue publishes a copy of the message that carries its delivery
     /// count. A classic queue doesn't count deliveries itself.
     pub(crate) republish: bool,
-    /// Whether the subscription has a `dead_letter`. If it has none, RabbitMQ passes rejected
-    /// messages to the queue's dead-letter exchange, if there is one.
+    /// Whether the subscription names a queue or an exchange in `dead_letter`. Otherwise RabbitMQ may
+    /// pass rejected messages to the queue's dead-letter exchange.
     pub(crate) has_dead_letter: bool,
     /// Whether `management_port` isn't set, so that the host can't see the queue's policy.
     pub(crate) has_hidden_policy: bool,
-    /// Whether the subscription names the queue from `dropped_queue` as a destination for its
-    /// failed messages.
+    /// Whether messages are expected in the queue from `dropped_queue`: the subscription names it as
+    /// a destination, another reads it, or the subscription discards by rejecting at RabbitMQ.
     pub(crate) uses_dropped_queue: bool,
     pub(crate) native: Option<Native>,
     pub(crate) purpose: Purpose,

@@ -30,7 +30,7 @@ pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
         }
         Some(TenantCommand::Erase { tenant }) => {
             client.send(Method::DELETE, &format!("/v1/tenants/{}/data", encode(tenant)))?;
-            print(format!("the data of {tenant} is erased; messages in its queues stay"));
+            print(format!("the data of {tenant} is erased; messages at brokers stay"));
         }
     }
     Ok(Exit::Done)

@@ -38,6 +38,7 @@ fn to_facts(
     addresses: &Addresses<'_>,
 ) -> SubscriptionInfo {
     let resolve = |sink: &SinkConfig| addresses.resolve(&sink.endpoint);
+    let dead_letter = subscription.dead_letter.as_ref().filter(|_| !subscription.uses_store_queue());
     let source = &subscription.source.endpoint;
     let counting_advice = source.broker().counting_advice;
 
@@ -55,7 +56,7 @@ fn to_facts(
         max_backoff: subscription.policy.backoff.max,
         window: subscription.policy.window,
         lease: subscription.lease(&config.handlers).length(),
-        dead_letter: subscription.dead_letter.as_ref().map(resolve),
+        dead_letter: dead_letter.map(resolve),
         invalid_message: subscription.invalid_message.as_ref().map(resolve),
         publishes_to: subscription.publishes_to().map(|it| addresses.resolve(it)).collect(),
         deduplicate_ttl: subscription.deduplicate.as_ref().map(|deduplicate| deduplicate.ttl),
@@ -68,18 +69,11 @@ fn to_facts(
 /// Reports the findings. Omits a finding if one of its keys already has an error, which may be the
 /// cause.
 pub(crate) fn check(config: &Config, report: &Report<'_>) {
-    for mut finding in review(&config.facts()) {
+    for finding in review(&config.facts()) {
         let table = join("subscriptions", &finding.subscription);
         let mut keys = related_keys(finding.rule).iter().map(|key| format!("{table}.{key}"));
         if keys.clone().any(|key| report.has_error(&key)) {
             continue;
-        }
-        // This warning says that rejected messages are discarded. Some brokers can be set up to
-        // keep them, so append that exception.
-        if (finding.severity, finding.rule) == (Severity::Warning, Rule::F5) {
-            let subscription =
-                config.subscriptions.iter().find(|it| it.name == finding.subscription);
-            finding.text.extend(subscription.map(Subscription::discard_exception));
         }
 
         let problem = Problem::new(Code::Rule(finding.rule), finding.text);
@@ -91,9 +85,8 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
                     finding.loop_start.and_then(|at| output_key(config, &finding.subscription, at));
                 report.error(key.as_ref().unwrap_or(&table), problem);
             }
-            // These warnings are about missing keys (no limit on retries, no destination), so show
-            // them at the subscription's table.
-            (Severity::Warning, Rule::F4 | Rule::F5) => report.warn(&table, problem),
+            // This warning is about missing keys, so show it at the subscription's table.
+            (Severity::Warning, Rule::F4) => report.warn(&table, problem),
             (Severity::Warning, _) => {
                 let key = keys.find(|key| report.is_set(key));
                 report.warn(key.as_ref().unwrap_or(&table), problem);

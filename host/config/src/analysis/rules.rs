@@ -35,6 +35,7 @@ pub(crate) fn review_by_brokers(config: &mut Config, report: &Report<'_>) {
             delivery_limit: subscription.delivery_limit(),
             handlers: subscription.bindings.len(),
             deduplicates_by_id: key == Some(&DeduplicationKey::Id),
+            discards: subscription.dead_letter.is_none(),
             sinks: sinks(&subscription.dead_letter, &subscription.invalid_message).collect(),
             publishes_to: publish_grants(&subscription.bindings).collect(),
             source: &mut subscription.source,

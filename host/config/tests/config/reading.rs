@@ -18,7 +18,7 @@ fn the_defaults_of_a_subscription_are_those_of_the_contract() {
     let subscription = &config.subscriptions[0];
     assert_eq!(subscription.policy, Policy::default());
     assert_eq!(subscription.concurrency, 16);
-    assert_eq!((&subscription.dead_letter, &subscription.invalid_message), (&None, &None));
+    assert!(subscription.uses_store_queue() && subscription.invalid_message.is_none());
     assert!(!subscription.reads_dead_letters);
 }
 

@@ -18,12 +18,13 @@ use tokio::time::{sleep, timeout};
 use tracing::Instrument;
 
 use crate::context::Context;
+use crate::health::OUTAGE_RETRY_DELAY;
 use crate::incoming::Incoming;
 use crate::leases::LeasedDelivery;
 use crate::record::Recorder;
 use crate::record::attempt::AttemptRecord;
 use crate::record::log::{MAX_TEXT_BYTES, short_id};
-use crate::waiter::Waiter;
+use crate::waiter::{Until, Waiter};
 
 /// The lower and upper bound of a publish's timeout.
 const MIN_PUBLISH_TIME: Duration = Duration::from_millis(500);
@@ -46,22 +47,46 @@ pub(super) struct Rejected<'a> {
 
 impl Rejected<'_> {
     /// Publishes the dead letter, and returns what to do with the original. The original is removed
-    /// if the copy is confirmed, or if no destination is configured. Otherwise, it is released for
-    /// a later delivery.
+    /// if the copy is confirmed, or if the subscription discards. Otherwise, it is released for a
+    /// later delivery.
     pub(super) async fn publish(
         &self,
         record: &mut AttemptRecord<'_>,
-        waiter: &Waiter<'_>,
+        waiter: &mut Waiter<'_>,
     ) -> Action {
         self.throttle_rejection_cycle(waiter).await;
         self.recorder.start_span(record);
 
-        let published = self.publish_or_discard(record).instrument(record.log_span()).await;
+        let span = record.log_span();
+        let published = self.publish_when_room(record, waiter).instrument(span).await;
         let Err(error) = published else { return Action::Remove };
 
+        // The next rejections would fail too, and each would cause more calls (C-14).
+        if matches!(error, PublishError::Unavailable(..) | PublishError::Missing(..)) {
+            self.context.removals().record_failed_removal(self.context.now());
+        }
         let (cause, delay) = (format!("it was rejected, but {error}"), self.retry_delay(&error));
         self.context.recorder.stuck(self.incoming.message, &cause, delay);
         Action::Release(delay)
+    }
+
+    /// Keeps the original while the destination is full, which stops the subscription (C-13).
+    async fn publish_when_room(
+        &self,
+        record: &AttemptRecord<'_>,
+        waiter: &mut Waiter<'_>,
+    ) -> Result<(), PublishError> {
+        let mut waiting = None;
+        loop {
+            let error = match self.publish_or_discard(record).await {
+                Err(error @ PublishError::Full(..)) => error,
+                published => return published.inspect_err(|error| self.log_failed(error)),
+            };
+            waiting.get_or_insert_with(|| self.context.health.wait_for_room(&error.to_string()));
+            if waiter.idle(Until::PauseOrDrain, sleep(OUTAGE_RETRY_DELAY)).await.is_err() {
+                return Err(error);
+            }
+        }
     }
 
     /// Waits if the message's headers show an earlier rejection, less than a second ago. The
@@ -101,7 +126,7 @@ impl Rejected<'_> {
         let (subscription, reason) = (&self.context.subscription, self.reason);
         let Some((to, sink)) = subscription.sinks.for_reason(reason) else {
             subscription.source.mark_rejected(&self.leased.delivery().receipt);
-            self.log_missing_destination();
+            self.log_discarded();
             self.recorder.observer.record(Event::Discarded { reason });
             return Ok(());
         };
@@ -128,7 +153,6 @@ impl Rejected<'_> {
                 Ok(())
             }
             Err(error) => {
-                self.log_failed(&error);
                 self.recorder.observer.record(Event::CopyFailed { to, reason });
                 Err(error)
             }
@@ -191,11 +215,11 @@ impl Rejected<'_> {
         );
     }
 
-    fn log_missing_destination(&self) {
+    fn log_discarded(&self) {
         let event = if self.context.subscription.source.routes_rejections() {
-            "message rejected at its broker, which may discard it; no destination is configured"
+            "message rejected at its broker, which may discard it"
         } else {
-            "rejected message discarded; no destination is configured"
+            "rejected message discarded"
         };
         tracing::warn!(
             subscription = self.context.name(),

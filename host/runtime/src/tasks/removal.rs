@@ -26,6 +26,7 @@ use crate::state_folder::last_known::LastKnownFile;
 const INTERVAL: Duration = Duration::from_secs(2);
 /// How long a start or a reload waits for the store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
+const ERASED_PER_REQUEST: usize = 1_000;
 
 type Names = BTreeSet<String>;
 
@@ -52,9 +53,9 @@ impl TenantRemoval {
         }
     }
 
-    /// Call this after a reload that has added or removed a tenant or a handler, and before the next
-    /// reload begins. Otherwise the next reload could add a removed tenant again, and the removal would go
-    /// unnoticed.
+    /// Call this after a reload that has added or removed a tenant or a handler, and before the
+    /// next reload begins. Otherwise the next reload could add a removed tenant again, and the
+    /// removal would go unnoticed.
     pub(crate) async fn apply_reload(&self) {
         // Report the new configuration before reading those of the other hosts. If two hosts reload
         // concurrently, at least one of them then sees both new configurations.
@@ -89,7 +90,7 @@ impl TenantRemoval {
         self.last_known.update(|known| known.own_tenants.clone_from(&own));
 
         let histories = store.versions.list().await?.value;
-        let with_data = self.tenants_with_data(&histories);
+        let with_data = self.tenants_with_data(&histories).await?;
         if self.suspend_tenants_without_host(&configured, &own, &with_data).await? {
             self.last_known.update(|known| known.own_tenants = &own & &configured);
         }
@@ -161,11 +162,31 @@ impl TenantRemoval {
         Ok(true)
     }
 
-    /// The tenants that have versions, settings or secrets.
-    fn tenants_with_data(&self, histories: &BTreeMap<String, DesiredState>) -> Names {
+    /// The tenants that have versions, settings or secrets, or dead letters in the store's queues.
+    async fn tenants_with_data(
+        &self,
+        histories: &BTreeMap<String, DesiredState>,
+    ) -> Result<Names, StoreError> {
         let with_data = histories.iter().filter(|(_, desired)| desired.has_data());
         let handlers = with_data.map(|(name, _)| name.clone());
-        tenants_of(handlers.chain(self.services.tenant_data.handlers_with_values()))
+        let mut tenants = tenants_of(handlers.chain(self.services.tenant_data.handlers_with_values()));
+
+        let depths = self.services.store.queues.depths().await?;
+        tenants.extend(depths.into_iter().map(|depth| depth.queue.tenant));
+        Ok(tenants)
+    }
+
+    /// Returns whether the tenant's queues in the store had any messages.
+    async fn empty_queues(&self, tenant: &str) -> Result<bool, StoreError> {
+        let queues = &self.services.store.queues;
+        let mut position = 0;
+        loop {
+            let page = queues.page(tenant.to_owned(), position, ERASED_PER_REQUEST).await?;
+            let Some(last) = page.last() else { return Ok(position > 0) };
+            position = last.position;
+            let ids = page.into_iter().map(|queued| queued.message.id).collect();
+            queues.remove(tenant.to_owned(), ids).await?;
+        }
     }
 
     /// Returns whether the tenant had any tokens.
@@ -194,6 +215,7 @@ impl TenantRemoval {
     async fn erase_data(&self, tenant: &str) -> Result<bool, StoreError> {
         let Services { store, tenant_data, sandbox, .. } = &self.services;
         let had_lines = store.logs.erase_tenant(tenant.to_owned()).await?;
+        let had_queues = self.empty_queues(tenant).await?;
         let had_letters = store.dead_letters.erase_tenant(tenant.to_owned()).await?;
         store.dead_letters.erase_deleted().await?;
 
@@ -204,7 +226,7 @@ impl TenantRemoval {
         let had_histories = tenant_data.histories.erase_tenant(tenant).await?;
         let had_secrets = tenant_data.secrets.erase_tenant(tenant).await?;
         self.end_suspension(tenant).await?;
-        Ok(had_lines || had_letters || had_tokens || had_histories || had_secrets)
+        Ok(had_lines || had_queues || had_letters || had_tokens || had_histories || had_secrets)
     }
 
     async fn end_suspension(&self, tenant: &str) -> Result<(), StoreError> {

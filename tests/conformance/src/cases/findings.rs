@@ -205,15 +205,10 @@ async fn loops(fixture: Fixture) -> Result<Verdict> {
         // A higher limit would cause a second finding: the subscription would read dead letters,
         // whose count never advances, so the limit couldn't be enforced (F-3).
         budget: Budget::Deliveries(1),
-        ..valid.clone()
+        ..valid
     };
     let finding = only_finding(&[to_itself], Rule::F5, &["`orders`", "go in a loop"])?;
     ensure_eq("the severity", finding.severity, Severity::Error)?;
-    let no_destinations =
-        SubscriptionInfo { dead_letter: None, invalid_message: None, ..valid.clone() };
-    ensure_warning(&[no_destinations], Rule::F5, &["unacceptable, delivery-error, none"])?;
-    let no_dead_letter = SubscriptionInfo { dead_letter: None, ..valid };
-    ensure_warning(&[no_dead_letter], Rule::F5, &["delivery-error, none"])?;
     Ok(Holds)
 }
 

@@ -39,9 +39,9 @@ const REASONS: [(&str, &str); 3] =
     [("unacceptable", "Unacceptable"), ("delivery-error", "DeliveryError"), ("none", "None")];
 
 pub(super) const REJECTED: &str = "message rejected";
-const DISCARDED: &str = "rejected message discarded; no destination is configured";
+const DISCARDED: &str = "rejected message discarded";
 const LEFT_TO_BROKER: &str =
-    "message rejected at its broker, which may discard it; no destination is configured";
+    "message rejected at its broker, which may discard it";
 
 async fn routing(fixture: Fixture) -> Result<Verdict> {
     let (dead, invalid) = (Some(Role::DeadLetter), Some(Role::Invalid));

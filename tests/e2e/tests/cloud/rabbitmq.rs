@@ -18,7 +18,7 @@ use crate::common::{
 pumphouse_e2e::tests! {
     c_17_a_message_that_kills_its_host_drops_no_neighbours,
     a_default_queue_gets_a_dead_letter_in_time_or_is_refused,
-    c_12_without_a_destination_the_dead_letter_exchange_gets_the_message,
+    c_12_the_store_gets_a_rejected_message_instead_of_the_queue_that_nobody_reads,
     the_status_and_a_scan_say_that_policies_are_unverified,
     the_example_works,
 }
@@ -180,20 +180,22 @@ fn a_default_queue_gets_a_dead_letter_in_time_or_is_refused() {
     assert_eq!(take_headers(&format!("{queue}-dead"))["deliveryCount"], "17");
 }
 
-fn c_12_without_a_destination_the_dead_letter_exchange_gets_the_message() {
+fn c_12_the_store_gets_a_rejected_message_instead_of_the_queue_that_nobody_reads() {
     let rabbitmq = Rabbitmq::new();
     let config = rabbitmq.quorum_config("max_deliveries = 3\nretry.backoff = \"0s\"");
     let env = new_env("", &config.replace("dead_letter.", "# dead_letter."));
     let (host, queue) = (env.start(), rabbitmq.queue("quorum"));
     send("", &queue, &json!({ "do": "trap" }));
 
-    let dropped = format!("{queue}.dropped");
-    host.wait_until(TIMEOUT, "the rejected message", || depth(&dropped) == 1);
+    host.wait_for_metric("pumphouse_dead_letter_depth", &[("subscription", "quorum")], 1);
+    assert_eq!(env.dead_letters(&["export"]).ok().stdout.lines().count(), 1);
+    assert_eq!(depth(&format!("{queue}.dropped")), 0);
 
-    assert!(env.command("check", &[]).ok().stdout.contains("discarded"));
+    let check = env.command("check", &[]).ok().stdout;
+    assert!(check.contains("unless the queue has a dead-letter exchange"), "{check}");
     let rehearsal = env.command("check", &["--connect"]).ok().stdout;
-    assert!(rehearsal.contains(&format!("then the queue {dropped}")), "{rehearsal}");
-    assert!(!rehearsal.contains("discarded"), "{rehearsal}");
+    assert!(rehearsal.contains("then the store in the state folder"), "{rehearsal}");
+    assert!(!rehearsal.contains("unless"), "{rehearsal}");
     assert!(rehearsal.contains("0 messages wait; 1 consumer is connected"), "{rehearsal}");
 }
 

@@ -55,6 +55,7 @@ fn main() -> std::process::ExitCode {
             deploy::components::TESTS,
             operate::configuration::TESTS,
             dead_letters::redrive::TESTS,
+            dead_letters::store_queues::TESTS,
             deploy::files::TESTS,
             operate::disk::TESTS,
             develop::effects::TESTS,

@@ -123,6 +123,8 @@ pub struct FakeSink {
     pub is_full: Mutex<bool>,
     /// Whether it refuses every dead letter.
     pub is_too_small: Mutex<bool>,
+    /// Whether it is full, so that it takes no message now.
+    pub has_no_room: Mutex<bool>,
     /// How long each publish takes.
     pub slow: Mutex<Duration>,
 }
@@ -141,8 +143,11 @@ impl Sink for FakeSink {
                 *refuse -= 1;
                 return Err(PublishError::Unavailable("dead".into(), "refused".into()));
             }
-            let has_no_room = *self.is_full.lock().unwrap() && !message.is_bare_copy();
-            if has_no_room || *self.is_too_small.lock().unwrap() {
+            if *self.has_no_room.lock().unwrap() {
+                return Err(PublishError::Full("dead".into(), "no room".into()));
+            }
+            let is_too_large = *self.is_full.lock().unwrap() && !message.is_bare_copy();
+            if is_too_large || *self.is_too_small.lock().unwrap() {
                 return Err(PublishError::CopyRefused("dead".into(), "too large".into()));
             }
             self.copies.lock().unwrap().push(message);

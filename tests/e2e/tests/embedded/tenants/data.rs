@@ -14,6 +14,7 @@ use crate::tenants::tokens::create_token;
 pumphouse_e2e::tests! {
     the_tokens_of_a_removed_tenant_never_work_again,
     a_later_tenant_gets_nothing_of_an_erased_one,
+    dead_letters_in_the_store_suspend_a_removed_tenant_until_they_are_erased,
     a_tenant_that_returns_waits_until_it_is_restored,
     a_handler_that_returns_waits_for_a_deployment_or_a_rollback,
     on_linux_a_reset_replaces_the_worker_and_the_compiled_code,
@@ -120,6 +121,20 @@ fn a_later_tenant_gets_nothing_of_an_erased_one() {
     assert_eq!(has_data(), [false; 4]);
     let _ = deploy(&env, "version_one").ok();
     assert!(env.for_handler(HANDLER, &["rollback"]).stderr.contains("no earlier version"));
+}
+
+fn dead_letters_in_the_store_suspend_a_removed_tenant_until_they_are_erased() {
+    let env = TestEnv::new(&work(""));
+    let host = env.start();
+    env.publish("work", &reject());
+    host.wait_for_metric("pumphouse_dead_letter_depth", &[("subscription", "work")], 1);
+
+    reload(&env, &host, &config(&["beta"]));
+    host.wait_for_line("tenant suspended");
+    let _ = run(&mut env.pumphouse(&["tenants", "erase", "acme"]), "").ok();
+
+    reload(&env, &host, &config(&["acme"]).replace("dead_letter.", "invalid_message."));
+    assert_eq!(env.dead_letters(&["export"]).ok().stdout, "");
 }
 
 fn a_tenant_that_returns_waits_until_it_is_restored() {
