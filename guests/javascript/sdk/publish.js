@@ -52,9 +52,22 @@ function toJson(body) {
   return json;
 }
 
+/** Headers reach the host as text, so one more header names the types of numbers and lists. */
 function toPairs(headers) {
-  const pairs = Symbol.iterator in headers ? Array.from(headers) : Object.entries(headers);
-  return pairs
-    .filter(([, value]) => value != null)
-    .map(([name, value]) => [String(name).toWellFormed(), toText(value)]);
+  const pairs = [];
+  const types = [];
+  for (const [key, value] of Symbol.iterator in headers ? headers : Object.entries(headers)) {
+    if (value == null) continue;
+    const name = String(key).toWellFormed();
+    const isList = Array.isArray(value);
+    const text = isList ? JSON.stringify(value) : toText(value);
+    if (text === "[object Object]" || ArrayBuffer.isView(value))
+      throw new TypeError(`the header "${name}" must be text, a number or a list`);
+
+    if (isList) types.push([name, "String.Array"]);
+    else if (typeof value === "bigint" || Number.isFinite(value)) types.push([name, "Number"]);
+    pairs.push([name, text]);
+  }
+  if (types.length > 0) pairs.push(["pumphouse-new-types", JSON.stringify(Object.fromEntries(types))]);
+  return pairs;
 }

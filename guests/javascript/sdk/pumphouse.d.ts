@@ -63,14 +63,19 @@ declare module "pumphouse" {
    */
   export function hold(milliseconds: number): void;
 
+  export type HeaderValue = string | number | bigint | readonly (string | number | boolean | null)[];
+
   export interface PublishOptions {
     /**
      * The message that has caused the new one, or its record in a Lambda event. It is required in a batch, where the
      * new message is sent only if its cause is acknowledged.
      */
     causedBy?: Message | { readonly messageId: string };
-    /** An object, or pairs such as `message.headers`. A header without a value is left out. */
-    headers?: Record<string, string | null | undefined> | Iterable<readonly [string, string]>;
+    /**
+     * An object, or pairs such as `message.headers`. A header without a value is left out.
+     * Numbers and lists keep their types on SQS and SNS. Elsewhere they become text, a list as JSON.
+     */
+    headers?: Record<string, HeaderValue | null | undefined> | Iterable<readonly [string, HeaderValue]>;
     /** The default is `application/json` if the body is converted to JSON, and none otherwise. */
     contentType?: string | null;
     /** The default is the key of the current message. */

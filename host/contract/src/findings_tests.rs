@@ -48,7 +48,7 @@ fn a_valid_subscription_has_no_findings() {
 
 #[test]
 fn each_rule_reports_its_own_finding() {
-    use Rule::{F1, F2, F3, F4, F5, F6, F7};
+    use Rule::{F1, F2, F3, F4, F6, F7};
     let s = Duration::from_secs;
     let windowed =
         || SubscriptionInfo { budget: Budget::Unlimited, window: Some(s(600)), ..valid("a") };

@@ -35,6 +35,7 @@
 //!     is_dead_letter: false,
 //!     age: None,
 //!     max_delay: Duration::from_hours(12),
+//!     expires_in: None,
 //! };
 //! assert!(matches!(decide(&deferred, &first, &policy, jitter), Decision::Release { .. }));
 //!
@@ -55,7 +56,9 @@ mod error;
 pub mod event_source;
 pub mod findings;
 mod future;
+pub mod header_names;
 pub mod hold;
+pub mod host_headers;
 pub mod http_rule;
 pub mod isolation;
 pub mod lambda;
@@ -69,7 +72,9 @@ pub mod ordering_key;
 pub mod outcome;
 pub mod policy;
 pub mod ports;
+pub mod retention;
 pub mod routing;
+pub mod scopes;
 pub mod settings;
 pub mod store;
 pub mod tcp_rule;

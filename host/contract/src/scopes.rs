@@ -25,17 +25,13 @@ pub struct ScopeRecord {
     pub owner: ScopeOwner,
 }
 
-/// Keeps the records of scopes, in the same database as their marks.
+/// Keeps the records of scopes: in the store, or in the handler's database if that has the marks.
 pub trait Scopes: Send + Sync {
     /// The records of a handler, which is given by its full name.
     fn list<'a>(&'a self, handler: &'a str) -> StoreResult<'a, Vec<ScopeRecord>>;
 
     /// Adds a record, or replaces the handler's record with the same first name.
-    fn save<'a>(
-        &'a self,
-        handler: &'a str,
-        record: &'a ScopeRecord,
-    ) -> StoreResult<'a, ()>;
+    fn save<'a>(&'a self, handler: &'a str, record: &'a ScopeRecord) -> StoreResult<'a, ()>;
 }
 
 /// Returns the first name of `subscription`. `configured` are all subscriptions that deduplicate

@@ -616,8 +616,9 @@ pub mod pumphouse {
             #[derive(Clone)]
             pub struct OutgoingMessage {
                 pub body: _rt::Vec<u8>,
-                /// Pairs of name and value. The host removes those that are its own metadata, such as `rejectionReason`, so a
-                /// handler can pass on all headers that it got. It sets `idempotency-key`, and continues the trace.
+                /// Pairs of name and value. A handler can pass on all headers that it got, because the host removes its own
+                /// metadata from them. Adding a name of that metadata, such as `rejectionReason`, is an error. The host
+                /// continues the trace, and sets `idempotency-key`, unless the handler has chosen a new one.
                 pub headers: _rt::Vec<(_rt::String, _rt::String)>,
                 /// The body's media type.
                 pub content_type: ::core::option::Option<_rt::String>,
@@ -645,7 +646,7 @@ pub mod pumphouse {
             /// Adds a message to those that leave if `handle` answers `ack`. The current message is acknowledged only after
             /// their destinations have confirmed them.
             ///
-            /// A message can leave more than once, but always has the same header `idempotency-key`. The header's value is derived
+            /// A message can leave more than once, but always has the same header `idempotency-key`. By default, it is derived
             /// from the current message, the destination, and the number of messages that this call has already published there.
             ///
             /// The error says why the message can't be published: the destination isn't granted or would refuse it, or the call
@@ -1395,8 +1396,7 @@ pub mod pumphouse {
                         .finish()
                 }
             }
-            /// Why a message is rejected. The reason decides where it goes. If the subscription has no such destination and no
-            /// `dead_letter`, the message is discarded.
+            /// Why a message is rejected. The reason decides where it goes.
             #[repr(u8)]
             #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
             pub enum RejectionReason {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::with_timeout;
-use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::ports::{BoxFuture, Depth, HeaderTypes, PublishError, Sink};
 use pumphouse_contract::{Outgoing, TextError, text_error};
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::FutureRecord;
@@ -94,6 +94,10 @@ impl Sink for TopicSink {
 
     fn system(&self) -> &'static str {
         SYSTEM
+    }
+
+    fn header_types(&self) -> HeaderTypes {
+        HeaderTypes::Bytes
     }
 
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {

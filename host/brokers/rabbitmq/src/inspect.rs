@@ -40,6 +40,8 @@ pub(crate) async fn source(
     let mut info = SourceInfo {
         description: Some(description.to_owned()),
         warnings: any_queue(client, &spec.queue, queue, has_dead_letters),
+        // With a dead-letter exchange, an expired message moves instead of being deleted.
+        retention: queue.ttl.filter(|_| queue.dead_letter_route.is_none()),
         ..SourceInfo::default()
     };
     if has_dead_letters {
@@ -53,7 +55,7 @@ pub(crate) async fn source(
     let Some(route) = &queue.dead_letter_route else { return info };
 
     let to = describe(route);
-    if queue.has_ttl {
+    if queue.ttl.is_some() {
         info.description = Some(format!("{description}; moves expired messages to {to}"));
     }
     let target = find_target(client, spec, queue, route).await;
@@ -104,7 +106,7 @@ pub(crate) fn any_queue(
     // isn't lost. For a dead letter, that is still a loss: the host can only redrive it from this
     // queue.
     let loses_messages = has_dead_letters || queue.dead_letter_route.is_none();
-    if queue.has_ttl && loses_messages {
+    if queue.ttl.is_some() && loses_messages {
         texts.push(
             "`message-ttl` removes messages that wait too long; remove that setting to keep them",
         );

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use pumphouse_broker_common::{Provision, ProvisionError};
-use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::ports::{BoxFuture, Depth, HeaderTypes, PublishError, Sink};
 use pumphouse_contract::{Outgoing, TextError, text_error};
 use tokio::sync::OnceCell;
 
@@ -62,6 +62,10 @@ impl Sink for RabbitmqSink {
 
     fn system(&self) -> &'static str {
         SYSTEM
+    }
+
+    fn header_types(&self) -> HeaderTypes {
+        HeaderTypes::Bytes
     }
 
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {

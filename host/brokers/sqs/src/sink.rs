@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use aws_sdk_sqs::types::QueueAttributeName;
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_broker_common::batch::Batcher;
-use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::ports::{BoxFuture, Depth, HeaderTypes, PublishError, Sink};
 use pumphouse_contract::{Outgoing, TextError};
 use tokio::sync::OnceCell;
 
@@ -91,6 +91,10 @@ impl Sink for SqsSink {
 
     fn system(&self) -> &'static str {
         crate::CAPABILITIES.system
+    }
+
+    fn header_types(&self) -> HeaderTypes {
+        HeaderTypes::Named
     }
 
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {

@@ -15,7 +15,7 @@ use aws_sdk_sns::types::{MessageAttributeValue, PublishBatchRequestEntry};
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_broker_common::batch::{BatchLimits, BatchSender, Batcher, SendResult, unconfirmed};
 use pumphouse_broker_common::subscribers::SubscriberCheck;
-use pumphouse_contract::ports::{BoxFuture, PublishError, Sink};
+use pumphouse_contract::ports::{BoxFuture, HeaderTypes, PublishError, Sink};
 use pumphouse_contract::{HeaderValue, Outgoing, TextError};
 
 use crate::calls::{CallError, blames_message, entry_error, from_sdk};
@@ -77,6 +77,10 @@ impl Sink for TopicSink {
 
     fn system(&self) -> &'static str {
         "aws.sns"
+    }
+
+    fn header_types(&self) -> HeaderTypes {
+        HeaderTypes::Named
     }
 
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {

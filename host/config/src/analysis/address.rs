@@ -19,6 +19,7 @@ use pumphouse_broker_common::{ConnectionConfig, Endpoint, Resource, SourceConfig
 use pumphouse_contract::Address;
 
 use crate::sections::root::Config;
+use crate::sections::subscription::Subscription;
 
 /// The parts that qualify a name, such as a region and an account. An unknown part is `None`, and
 /// matches any value.
@@ -30,6 +31,18 @@ struct Spelling<'a> {
     /// The place of the connection that uses the name. See `Addresses::place`.
     place: usize,
     scope: &'a Scope,
+}
+
+impl Config {
+    /// Identifies a subscription's source and its consumer group. The store keeps this text.
+    #[must_use]
+    pub fn source_identity(&self, Subscription { source, .. }: &Subscription) -> String {
+        let address = Addresses::new(self).resolve_on_own_connection(&source.endpoint);
+        match &source.group {
+            Some(group) => format!("{address} in the group {group}"),
+            None => address.to_string(),
+        }
+    }
 }
 
 /// Gives all spellings of a source or destination the same address.

@@ -38,7 +38,8 @@ fn to_facts(
     addresses: &Addresses<'_>,
 ) -> SubscriptionInfo {
     let resolve = |sink: &SinkConfig| addresses.resolve(&sink.endpoint);
-    let dead_letter = subscription.dead_letter.as_ref().filter(|_| !subscription.uses_store_queue());
+    let dead_letter =
+        subscription.dead_letter.as_ref().filter(|_| !subscription.uses_store_queue());
     let source = &subscription.source.endpoint;
     let counting_advice = source.broker().counting_advice;
 

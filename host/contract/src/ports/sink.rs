@@ -37,6 +37,17 @@ pub struct Depth {
     pub oldest_age: Option<Duration>,
 }
 
+/// Which types of values a destination's headers can have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HeaderTypes {
+    /// Only text.
+    Text,
+    /// Text and bytes.
+    Bytes,
+    /// Text, bytes, numbers, and the custom types in [`TYPES_HEADER`](crate::lambda::TYPES_HEADER).
+    Named,
+}
+
 /// Publishes to one destination.
 pub trait Sink: Send + Sync {
     /// The destination as configured, for logs and errors.
@@ -45,6 +56,11 @@ pub trait Sink: Send + Sync {
     /// OpenTelemetry's `messaging.system`.
     fn system(&self) -> &'static str {
         "_OTHER"
+    }
+
+    /// The types that a handler's headers keep.
+    fn header_types(&self) -> HeaderTypes {
+        HeaderTypes::Text
     }
 
     /// Publishes a message, waits for the broker's confirmation and returns the broker's message

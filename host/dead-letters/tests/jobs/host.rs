@@ -274,6 +274,7 @@ impl Catalog for TestCatalog {
         vec![DestinationInfo {
             name: "dead".into(),
             subscriptions: vec!["work".into()],
+            is_unused: false,
             has_several_tenants: self.is_shared.load(SeqCst),
             reports_depth: true,
             keeps_removed_messages: false,

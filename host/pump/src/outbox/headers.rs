@@ -11,6 +11,7 @@ use pumphouse_contract::host_headers::{
     is_dead_letter, is_internal, is_redriven, is_reserved, remove_redrive_headers,
     without_rejection,
 };
+use pumphouse_contract::lambda::TYPES_HEADER;
 use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT, TRACESTATE};
 use pumphouse_contract::{HeaderValue, Headers, Outgoing, TraceContext, is_content_type};
 
@@ -63,7 +64,7 @@ pub(super) fn without_forgeries(headers: &Headers) -> Headers {
         kept.map(|(name, value)| (name, value.clone())).collect()
     };
 
-    let headers = without(headers, &is_internal);
+    let headers = without(headers, &|name| is_internal(name) && name != TYPES_HEADER);
     if is_dead_letter(&headers) || is_redriven(&headers) {
         return without(&headers, &is_reserved);
     }
@@ -76,7 +77,7 @@ pub(crate) fn key_in<'a>(headers: &'a Headers, name: &str) -> Option<Cow<'a, str
     headers.get_in_any_case(name).filter(|value| !value.is_empty()).map(to_text)
 }
 
-fn to_text(value: &HeaderValue) -> Cow<'_, str> {
+pub(super) fn to_text(value: &HeaderValue) -> Cow<'_, str> {
     value.as_str().map_or_else(|| BASE64.encode(value.as_bytes()).into(), Cow::from)
 }
 

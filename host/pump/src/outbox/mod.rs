@@ -9,6 +9,7 @@
 mod headers;
 mod message;
 mod stored;
+mod types;
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -17,7 +18,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pumphouse_contract::copy::{names, shorten};
-use pumphouse_contract::ports::{CallMemory, Outbox, OutboxError, Sink};
+use pumphouse_contract::ports::{CallMemory, HeaderTypes, Outbox, OutboxError, Sink};
 use pumphouse_contract::{Message, Outgoing, TextError, TraceContext};
 use sha2::{Digest, Sha256};
 
@@ -70,10 +71,14 @@ impl Outbox for CallOutbox {
         message.ordering_key = key.filter(|key| !key.is_empty());
 
         let incoming = &self.incoming.headers;
+        let type_names = types::take_names(&mut message.headers);
         message.headers = headers::without_forwarded_metadata(&message.headers, incoming)
             .map_err(|name| refuse_header(destination, name))?;
         let was_forwarded = headers::remove_forwarded_key(&mut message.headers, incoming);
         let origin = self.forwarded_origin.as_ref().filter(|_| was_forwarded);
+
+        let supported = self.sink(destination)?.map_or(HeaderTypes::Text, |it| it.header_types());
+        types::apply(&mut message.headers, type_names, incoming, supported);
 
         let mut traced = message.clone();
         headers::continue_trace(&mut traced.headers, incoming, self.trace.get());

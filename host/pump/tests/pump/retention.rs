@@ -25,7 +25,8 @@ fn failing(kind: FaultKind) -> FakeHandler {
 #[tokio::test(start_paused = true)]
 async fn s_8_a_message_that_would_expire_before_its_next_delivery_becomes_a_dead_letter() {
     let (soon, later) = (Duration::from_mins(30), Duration::from_hours(2));
-    let holding = || FakeHandler { hold: Some(Duration::from_secs(1)), ..always(Outcome::Defer(None)) };
+    let holding =
+        || FakeHandler { hold: Some(Duration::from_secs(1)), ..always(Outcome::Defer(None)) };
     for (handler, time_left, ending) in [
         (failing(FaultKind::Error), later, None),
         (holding(), later, None),

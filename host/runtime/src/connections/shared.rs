@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_broker_common::{Endpoint, OpenError};
-use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::ports::{BoxFuture, Depth, HeaderTypes, PublishError, Sink};
 use pumphouse_contract::{Outgoing, TextError};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
@@ -60,6 +60,10 @@ impl Sink for SharedSink {
 
     fn system(&self) -> &'static str {
         self.sink.system()
+    }
+
+    fn header_types(&self) -> HeaderTypes {
+        self.sink.header_types()
     }
 
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {

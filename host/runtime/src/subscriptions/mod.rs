@@ -4,6 +4,7 @@
 pub(crate) mod active;
 pub(crate) mod catalog;
 pub(crate) mod depths;
+mod first_name;
 pub(crate) mod membership;
 pub(crate) mod pauses;
 pub(crate) mod registry;

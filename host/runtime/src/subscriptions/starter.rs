@@ -29,7 +29,7 @@ use super::active::{ActiveConfig, RateOwner};
 use super::membership::Membership;
 use super::registry::Registry;
 use super::subscription::SubscriptionState;
-use super::{depths, validation};
+use super::{depths, first_name, validation};
 use crate::connections::databases::DatabasePools;
 use crate::connections::open::{OpenAttempt, try_open, with_broker_info};
 use crate::connections::{Endpoints, GrantedSinks, SharedSinks};
@@ -110,6 +110,9 @@ struct Starter {
 /// The databases of the handlers that have one, by the handler's full name.
 type Databases = BTreeMap<String, Arc<dyn Database>>;
 
+/// With `deduplicate`: the subscription's [first name](first_name) for each handler.
+type FirstNames = BTreeMap<String, String>;
+
 // Methods that wait return `None` if the subscription is stopped meanwhile.
 impl Starter {
     async fn run(self, first_attempt: OpenAttempt) -> Option<()> {
@@ -123,6 +126,7 @@ impl Starter {
         for (handler, database) in &databases {
             self.wait_for_database(handler, database.as_ref()).await?;
         }
+        let first_names = self.wait_for_first_names(&databases).await?;
         tokio::select! {
             biased;
             ready = self.wait_for_handlers() => ready?,
@@ -135,7 +139,7 @@ impl Starter {
         let PumpFactory { metrics, indexed_depths, .. } = &*self.factory;
         depths::spawn(state, &endpoints, active, metrics, indexed_depths);
 
-        let mut parts = self.assemble(endpoints, &databases, routing)?;
+        let mut parts = self.assemble(endpoints, &databases, &first_names, routing)?;
         if let Some(customize) = &self.factory.customize {
             customize(&mut parts);
         }
@@ -184,6 +188,26 @@ impl Starter {
             self.sleep(OPEN_BACKOFF.reconnect_delay(failures, rand::random())).await?;
             failures = failures.saturating_add(1);
         }
+    }
+
+    /// Waits until the store or the database that has the marks says under which name they are.
+    async fn wait_for_first_names(&self, databases: &Databases) -> Option<FirstNames> {
+        let Self { state, factory, active } = self;
+        let mut names = FirstNames::new();
+        for handler in state.config.handlers().filter(|_| state.config.deduplicate.is_some()) {
+            let in_database = databases.get(handler).and_then(|database| database.scopes());
+            let scopes = in_database.unwrap_or(&*factory.store.scopes);
+            let name = loop {
+                let find = first_name::find(scopes, &active.config, &state.config, handler);
+                match state.stopping.run_until_cancelled(find).await? {
+                    Ok(name) => break name,
+                    Err(error) => self.report(&error.to_string()),
+                }
+                self.sleep(OPEN_BACKOFF.base).await?;
+            };
+            names.insert(handler.clone(), name);
+        }
+        Some(names)
     }
 
     fn report_database(&self, handler: &str, problem: impl Display) {
@@ -350,6 +374,7 @@ impl Starter {
         &self,
         endpoints: Endpoints,
         databases: &Databases,
+        first_names: &FirstNames,
         routing: Routing,
     ) -> Option<Subscription> {
         let Self { state, factory, active } = self;
@@ -369,7 +394,13 @@ impl Starter {
                 Some(_) => observer.clone(),
                 None => factory.metrics.binding(labels, native_limit),
             };
-            bindings.push(self.assemble_binding(binding, sinks, databases, observer)?);
+            bindings.push(self.assemble_binding(
+                binding,
+                sinks,
+                databases,
+                first_names,
+                observer,
+            )?);
         }
 
         let rate_owners =
@@ -400,13 +431,14 @@ impl Starter {
         Binding { handler, condition, .. }: &Binding,
         destinations: &GrantedSinks,
         databases: &Databases,
+        first_names: &FirstNames,
         observer: Arc<dyn Observer>,
     ) -> Option<BindingSettings> {
         let Self { state, factory, active } = self;
         let config = active.config.handlers.get(handler)?;
         // The scope separates this binding's rows in the store, such as its records of handled
         // messages, from those of other bindings.
-        let scope: Arc<str> = format!("{}/{}/{handler}", state.config.tenant, self.name()).into();
+        let scope = |name: &str| format!("{}/{name}/{handler}", state.config.tenant).into();
 
         Some(BindingSettings {
             handler: active.handlers.get(handler)?.loaded.clone() as Arc<dyn Handler>,
@@ -417,10 +449,10 @@ impl Starter {
                 database: databases.get(handler).cloned(),
                 max_connections: config.grants.database.as_ref().map(|it| it.max_connections),
             },
-            deduplicate: self.deduplicate(&scope),
+            deduplicate: first_names.get(handler).and_then(|name| self.deduplicate(scope(name))),
             crash_guard: Some(CrashGuard {
                 store: factory.store.keys.clone(),
-                scope,
+                scope: scope(self.name()),
                 suspect_lock: factory.suspect_lock.clone(),
             }),
             limit: active.limits.get(handler).cloned(),
@@ -460,11 +492,11 @@ impl Starter {
         }
     }
 
-    fn deduplicate(&self, scope: &Arc<str>) -> Option<Deduplicate> {
+    fn deduplicate(&self, scope: Arc<str>) -> Option<Deduplicate> {
         let settings = self.state.config.deduplicate.as_ref()?;
         Some(Deduplicate {
             store: self.factory.store.keys.clone(),
-            scope: scope.clone(),
+            scope,
             key: settings.key.clone(),
             ttl: settings.ttl,
         })

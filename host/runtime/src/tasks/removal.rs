@@ -169,7 +169,8 @@ impl TenantRemoval {
     ) -> Result<Names, StoreError> {
         let with_data = histories.iter().filter(|(_, desired)| desired.has_data());
         let handlers = with_data.map(|(name, _)| name.clone());
-        let mut tenants = tenants_of(handlers.chain(self.services.tenant_data.handlers_with_values()));
+        let mut tenants =
+            tenants_of(handlers.chain(self.services.tenant_data.handlers_with_values()));
 
         let depths = self.services.store.queues.depths().await?;
         tenants.extend(depths.into_iter().map(|depth| depth.queue.tenant));

@@ -15,7 +15,8 @@ use crate::wire::MAX_REPLY_BYTES;
 impl Scopes for PostgresDatabase {
     fn list<'a>(&'a self, handler: &'a str) -> StoreResult<'a, Vec<ScopeRecord>> {
         Box::pin(async move {
-            let select = |table: &str| format!("SELECT key, messages FROM {table} WHERE scope = $1");
+            let select =
+                |table: &str| format!("SELECT key, messages FROM {table} WHERE scope = $1");
             let reply = self.run(select, &[to_scope(handler).as_bytes()]).await?;
             Ok(reply.column(0).zip(reply.column(1)).filter_map(to_record).collect())
         })
@@ -39,7 +40,11 @@ impl Scopes for PostgresDatabase {
 
 impl PostgresDatabase {
     /// Runs the statement that `text` builds from the table's name.
-    async fn run(&self, text: impl Fn(&str) -> String, values: &[&[u8]]) -> Result<Reply, StoreError> {
+    async fn run(
+        &self,
+        text: impl Fn(&str) -> String,
+        values: &[&[u8]],
+    ) -> Result<Reply, StoreError> {
         let failure = |text: String| StoreError { location: "pumphouse_marks".to_owned(), text };
         let mut pooled = self.0.acquire().await.map_err(|error| failure(error.to_string()))?;
 

@@ -25,6 +25,7 @@ pub mod versions;
 use std::sync::Arc;
 
 use pumphouse_contract::routing::BindingStates;
+use pumphouse_contract::scopes::Scopes;
 use pumphouse_contract::store::KeyStore;
 
 use crate::cluster::Cluster;
@@ -47,6 +48,8 @@ pub struct Store {
     /// For each message that several handlers get: which handlers are done with it, and when the
     /// others get it again.
     pub binding_states: Arc<dyn BindingStates>,
+    /// Which subscription uses which scope of the marks in `keys`.
+    pub scopes: Arc<dyn Scopes>,
     /// The index of dead letters.
     pub dead_letters: Arc<dyn Index>,
     /// The dead letters of subscriptions that name no destination.

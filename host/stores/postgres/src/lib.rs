@@ -44,6 +44,7 @@ mod purge;
 mod queues;
 mod rehearsal;
 mod schema;
+mod scopes;
 mod secrets;
 mod sign_in_codes;
 mod tenants;
@@ -68,6 +69,7 @@ use crate::keys::PostgresKeyStore;
 use crate::logs::PostgresLogs;
 use crate::queues::PostgresQueues;
 pub use crate::rehearsal::{RehearsalError, is_login_denied, rehearse};
+use crate::scopes::PostgresScopes;
 use crate::secrets::PostgresSecrets;
 use crate::sign_in_codes::PostgresSignInCodes;
 use crate::tenants::PostgresTenants;
@@ -134,6 +136,7 @@ pub async fn open(
         binding_states,
         tokens: Arc::new(PostgresTokens(pool(TOKEN_CONNECTIONS))),
         tenants: Arc::new(PostgresTenants { database: for_tenants.clone() }),
+        scopes: Arc::new(PostgresScopes(for_tenants.clone())),
         secrets: Arc::new(PostgresSecrets { database: for_tenants }),
         logs: Arc::new(PostgresLogs {
             writer: pool(LOG_CONNECTIONS),

@@ -250,6 +250,15 @@ CREATE TABLE pumphouse.tenants (
     reset_id bigint
 );
 
+-- Which subscription uses which of a handler's scopes of marks.
+CREATE TABLE pumphouse.scopes (
+    handler text,
+    first_name text,
+    subscription text NOT NULL,
+    source text NOT NULL,
+    PRIMARY KEY (handler, first_name)
+);
+
 -- The secrets that tenants have set. The hosts encrypt their values in the document.
 CREATE TABLE pumphouse.secrets (
     handler text PRIMARY KEY,

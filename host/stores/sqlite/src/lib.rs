@@ -106,6 +106,7 @@ fn open_with(directory: &Path, for_messages: Option<&Path>) -> Result<Store, Sto
         queues: Arc::new(SqliteQueues::new(for_messages)),
         pauses: Arc::new(PauseFiles::new(directory)),
         tenants: tenants.clone(),
+        scopes: tenants.clone(),
         secrets: tenants.clone(),
         logs: tenants.clone(),
         timeline: tenants.clone(),

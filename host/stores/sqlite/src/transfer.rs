@@ -145,8 +145,8 @@ async fn copy_pauses(directory: &Path, shared: &dyn Pauses) -> Result<(), StoreE
     Ok(())
 }
 
-/// Copies the tenants' tokens, records, secrets, logs and versions. Keeps what the shared store
-/// already has, because that is newer.
+/// Copies the tenants' tokens, records, secrets, scopes, logs and versions. Keeps what the shared
+/// store already has, because that is newer.
 async fn copy_tenants(directory: &Path, shared: &Store) -> Result<(), StoreError> {
     if !directory.join(tenants::FILE).exists() {
         return Ok(());
@@ -160,6 +160,7 @@ async fn copy_tenants(directory: &Path, shared: &Store) -> Result<(), StoreError
         shared.tenants.add(tenant, record).await?;
     }
     own.copy_secrets(&*shared.secrets).await?;
+    own.copy_scopes(&*shared.scopes).await?;
     own.copy_logs(&*shared.logs).await?;
     copy_versions(&own, &*shared.versions).await
 }

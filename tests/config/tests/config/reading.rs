@@ -148,14 +148,23 @@ fn every_key_of_a_subscription_is_read() {
 }
 
 #[test]
-fn the_examples_are_valid() {
-    for (name, subscriptions) in [("quickstart", 1), ("tenants", 2), ("sqs", 1), ("pubsub", 3)] {
+fn the_examples_are_valid_and_their_retries_outlast_an_outage_of_ten_minutes() {
+    for (name, subscriptions) in
+        [("quickstart", 1), ("tenants", 2), ("sqs", 1), ("pubsub", 3), ("rocketmq", 2), ("pgmq", 1)]
+    {
         let path =
             Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../examples/{name}.toml"));
         let text = std::fs::read_to_string(&path).expect("an example");
         let loaded = parse(&text, &path, &brokers()).unwrap_or_else(|report| panic!("{report}"));
         assert!(loaded.warnings.is_empty(), "{}", loaded.warnings);
         assert_eq!(loaded.config.subscriptions.len(), subscriptions);
+
+        for subscription in &loaded.config.subscriptions {
+            let retries = subscription.delivery_limit().expect("a limit") - 1;
+            // Jitter can halve the delays.
+            let shortest = subscription.policy.backoff.total(retries) / 2;
+            assert!(shortest.as_secs() > 600, "{name}: {shortest:?}");
+        }
     }
 }
 

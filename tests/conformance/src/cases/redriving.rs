@@ -9,7 +9,8 @@ use anyhow::{Context, Result, ensure};
 use pumphouse_contract::DeadLetterResult::{Duplicate, Failed, Handled, Published, Unknown};
 use pumphouse_contract::copy::names;
 use pumphouse_contract::{
-    Count, HeaderValue, Headers, Message, Outgoing, Reason, RejectionCause, RejectionOrigin, Timestamp, to_dead_letter,
+    Count, HeaderValue, Headers, Message, Outgoing, Reason, RejectionCause, RejectionOrigin,
+    Timestamp, to_dead_letter,
 };
 use pumphouse_store::dead_letters::{Operation, Redrive, Via};
 use serde_json::json;

@@ -40,8 +40,7 @@ const REASONS: [(&str, &str); 3] =
 
 pub(super) const REJECTED: &str = "message rejected";
 const DISCARDED: &str = "rejected message discarded";
-const LEFT_TO_BROKER: &str =
-    "message rejected at its broker, which may discard it";
+const LEFT_TO_BROKER: &str = "message rejected at its broker, which may discard it";
 
 async fn routing(fixture: Fixture) -> Result<Verdict> {
     let (dead, invalid) = (Some(Role::DeadLetter), Some(Role::Invalid));

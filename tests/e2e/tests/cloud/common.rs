@@ -122,9 +122,11 @@ pub(crate) fn new_env(host: &str, config: &str) -> TestEnv {
     env
 }
 
-/// The text of a file in `examples/`.
+/// The text of a file in `examples/`, with so few deliveries that a test can use them up.
 pub(crate) fn read_example(name: &str) -> String {
-    fs::read_to_string(root().join("examples").join(name)).unwrap()
+    let text = fs::read_to_string(root().join("examples").join(name)).unwrap();
+    text.replace("max_deliveries = 30", "max_deliveries = 3")
+        .replace("max_deliveries = 15", "max_deliveries = 3")
 }
 
 /// Starts a host with an example configuration, on the test's port. Recreates the repository's

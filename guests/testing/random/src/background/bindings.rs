@@ -12,11 +12,11 @@ pub mod pumphouse {
             static __FORCE_SECTION_REF: fn() = super::super::super::__link_custom_section_describing_imports;
             use super::super::super::_rt;
             #[allow(unused_unsafe, clippy::all)]
-            /// Says in how many milliseconds the next background work is due, or that there is none. The value stays until the
-            /// next use of this function. The host never wakes an instance for it.
+            /// Says in how many milliseconds the next background work is due, or that there is none. Pass 0 for work that the last
+            /// call would do at any time, such as an exit hook. The value stays until the next use of this function.
             ///
-            /// If an instance that has acknowledged a message ends without a last call, the host reports a loss, unless the work
-            /// was due later than five seconds after that end. Leave out heartbeats, whose loss does no harm.
+            /// If an instance has work and has finished a message, but ends without a last call, the host reports a loss. So leave
+            /// out heartbeats, whose loss does no harm.
             #[allow(async_fn_in_trait)]
             pub fn set_next_due(milliseconds: ::core::option::Option<u64>) -> () {
                 unsafe {
@@ -140,15 +140,15 @@ pub mod exports {
                     }
                 }
                 pub trait Guest {
-                    /// Called once before a planned end: after idleness, a new version, a stop, or the only message of a fresh instance.
+                    /// Called once before the instance ends: after idleness, a failed call, a new version, a stop, or the only message of
+                    /// a fresh instance, or when other work needs its place. If a call without an ack has ended the instance, the TCP
+                    /// connections on which that call has talked to a server are closed. The last call may connect again.
                     ///
-                    /// There is no last call after a trap, a missed limit, a revoked grant, or a call without an ack in an instance that
-                    /// has used TCP. There is also none if the host lacks memory or connections.
+                    /// There is no last call after a trap, a missed limit, an aborted call or a revoked grant.
                     ///
                     /// The call has the handler's limits and grants. It has no message, so publishing and SQL return errors. The host
-                    /// aborts it after `time-limit` milliseconds: ten seconds, or `limits.deadline` if that is shorter, or 250 ms if
-                    /// another tenant needs the instance's place. An error has the same form as that of `handle`, and is reported like
-                    /// one of `work.report-failure`.
+                    /// aborts it after `time-limit` milliseconds, which is at most ten seconds. An error has the same form as that of
+                    /// `handle`, and is reported like one of `work.report-failure`.
                     #[allow(async_fn_in_trait)]
                     fn run(time_limit: u32) -> ::core::result::Result<(), _rt::String>;
                 }

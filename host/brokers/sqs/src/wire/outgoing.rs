@@ -11,13 +11,13 @@ use pumphouse_broker_common::attributes::{
     CONTENT_TYPE, ENCODING, PACK_LAST, PACKED, hash_key, is_redriven,
 };
 use pumphouse_broker_common::{ceil_seconds, saturating_i32};
-use pumphouse_contract::copy::shorten;
+use pumphouse_contract::copy::{names, shorten};
 use pumphouse_contract::lambda::sns_headers;
 use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT, TRACESTATE};
 use pumphouse_contract::{HeaderValue, Outgoing, TextError, text_error};
 
 use crate::wire::attributes::{Attribute, MAX_ATTRIBUTES, from_headers};
-use crate::wire::packed::{Packed, REDRIVE_HEADERS, entry_length};
+use crate::wire::packed::{Packed, entry_length};
 use crate::wire::{body, xray};
 
 /// The prefix of the message group for a message without an ordering key. FIFO queues require a
@@ -155,7 +155,7 @@ fn pack_redrive_headers(wire: &mut WireMessage, headers: &mut Vec<Attribute>) {
     if wire.attributes.len() + headers.len() <= MAX_ATTRIBUTES {
         return;
     }
-    let added = headers.extract_if(.., |header| REDRIVE_HEADERS.contains(&header.name.as_str()));
+    let added = headers.extract_if(.., |header| names::REDRIVE.contains(&header.name.as_str()));
     let packed = Packed { headers: added.collect(), ..Packed::default() };
     if !packed.headers.is_empty() {
         wire.attributes.push(Attribute::new(PACKED, packed.to_json().into()));

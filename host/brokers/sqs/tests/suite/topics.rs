@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures_util::future::try_join_all;
 use pumphouse_contract::HeaderValue;
 use pumphouse_contract::Outgoing;
+use pumphouse_contract::lambda::TYPES_HEADER;
 use pumphouse_contract::ports::{PublishError, Source};
 use pumphouse_sqs::{Envelope, Provision, ProvisionError, SourceSpec, Sqs};
 use pumphouse_test_brokers::raw;
@@ -181,7 +182,7 @@ async fn a_filter_policy_reads_the_headers_of_a_published_message() {
         ("Protocol", "sqs"),
         ("Endpoint", &*format!("arn:aws:sqs:us-east-1:000000000000:{queue}")),
         ("Attributes.entry.1.key", "FilterPolicy"),
-        ("Attributes.entry.1.value", r#"{"type": ["placed"]}"#),
+        ("Attributes.entry.1.value", r#"{"price": [{"numeric": [">", 100]}], "tags": ["gift"]}"#),
     ];
     assert_eq!(
         raw::sns(&endpoint, "Subscribe", &subscription).await.expect("an answer").status,
@@ -189,9 +190,14 @@ async fn a_filter_policy_reads_the_headers_of_a_published_message() {
     );
 
     let sink = sqs.topic_sink(&topic, Provision::Create).await.expect("a sink");
-    for kind in ["cancelled", "placed"] {
-        let headers = [("type", kind)].into_iter().collect();
-        sink.publish(Outgoing { headers, ..outgoing(kind) }).await.expect("published");
+    for (body, price) in [("cheap", "99"), ("placed", "250")] {
+        let headers = [
+            ("price", HeaderValue::Number(price.into())),
+            ("tags", r#"["new","gift"]"#.into()),
+            (TYPES_HEADER, r#"{"tags":"String.Array"}"#.into()),
+        ];
+        let message = Outgoing { headers: headers.into_iter().collect(), ..outgoing(body) };
+        sink.publish(message).await.expect("published");
     }
     let receive = json!({ "QueueUrl": url(&endpoint, &queue).await, "MaxNumberOfMessages": 10, "WaitTimeSeconds": 5 });
     let received = call_raw(&endpoint, "ReceiveMessage", receive).await;
@@ -203,7 +209,10 @@ async fn a_filter_policy_reads_the_headers_of_a_published_message() {
     assert_eq!(envelope["Message"], "placed");
     assert_eq!(
         envelope["MessageAttributes"],
-        json!({ "type": { "Type": "String", "Value": "placed" } })
+        json!({
+            "price": { "Type": "Number", "Value": "250" },
+            "tags": { "Type": "String.Array", "Value": r#"["new","gift"]"# },
+        })
     );
 }
 

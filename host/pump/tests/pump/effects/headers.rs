@@ -1,11 +1,14 @@
 //! Tests which of a handler's headers are published.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use pumphouse_contract::HeaderValue::{Binary, Number};
 use pumphouse_contract::copy::names;
-use pumphouse_contract::ports::Outbox;
+use pumphouse_contract::lambda::TYPES_HEADER;
+use pumphouse_contract::ports::{BoxFuture, HeaderTypes, Outbox, PublishError, Sink};
 use pumphouse_contract::{Message, Outgoing};
-use pumphouse_pump::CallOutbox;
+use pumphouse_pump::{CallOutbox, NamedSinks};
 
 use super::{completed, with_headers};
 
@@ -51,8 +54,11 @@ fn p_3_a_forwarded_key_gives_each_message_its_own_key_on_which_all_copies_agree(
 fn p_6_forwarded_headers_lose_the_hosts_metadata_and_keep_what_the_sender_wrote() {
     let names = names::RESERVED.into_iter().chain(names::REDRIVE);
     let senders = Vec::from_iter(names.map(|name| (name, "7")));
-    let dead_letter =
-        [("rejectionReason", "None"), ("rejectedBy", "a/b/c"), ("pumphouse-sent-rejectedBy", "Jane")];
+    let dead_letter = [
+        ("rejectionReason", "None"),
+        ("rejectedBy", "a/b/c"),
+        ("pumphouse-sent-rejectedBy", "Jane"),
+    ];
     let redriven = [
         ("redrivenFrom", "m-1"),
         ("firstRejection", "2026-01-01T00:00:00Z no"),
@@ -92,5 +98,68 @@ fn c_7_a_handler_cannot_turn_a_senders_headers_into_metadata() {
     ] {
         let Outgoing { headers, .. } = completed(&incoming("a", &sent), with_headers(forged));
         assert_eq!(Vec::from_iter(headers.iter().map(|(name, _)| name)), [KEY]);
+    }
+}
+
+/// Accepts every message.
+struct TypedSink(HeaderTypes);
+
+impl Sink for TypedSink {
+    fn name(&self) -> &str {
+        "events"
+    }
+
+    fn header_types(&self) -> HeaderTypes {
+        self.0
+    }
+
+    fn publish(&self, _: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
+        Box::pin(async { Ok(String::new()) })
+    }
+}
+
+#[test]
+fn headers_keep_the_types_that_their_destination_has() {
+    let (number, bytes) = (|it: &str| Number(it.into()), Binary(vec![255].into()));
+    let types = r#"{"id":"String.uuid","changed":"Number.int"}"#;
+    let sent = [
+        ("count", number("7")),
+        ("raw", bytes.clone()),
+        ("id", "x".into()),
+        ("changed", number("1")),
+        (TYPES_HEADER, types.into()),
+    ];
+    let incoming = Arc::new(Message { headers: sent.into_iter().collect(), ..Message::default() });
+    let given = [
+        ("count", "7"),
+        ("raw", "/w=="),
+        ("id", "x"),
+        ("changed", "none"),
+        ("price", "250"),
+        ("tags", r#"["gift"]"#),
+        (TYPES_HEADER, types),
+        ("pumphouse-new-types", r#"{"price":"Number","tags":"String.Array"}"#),
+    ];
+    let named = [
+        ("count", number("7")),
+        ("raw", bytes.clone()),
+        ("price", number("250")),
+        (TYPES_HEADER, r#"{"id":"String.uuid","tags":"String.Array"}"#.into()),
+    ];
+
+    for (supported, typed) in [
+        (HeaderTypes::Text, &[][..]),
+        (HeaderTypes::Bytes, &[("raw", bytes)]),
+        (HeaderTypes::Named, &named),
+    ] {
+        let sinks = NamedSinks::from([("events".into(), Arc::new(TypedSink(supported)) as _)]);
+        let outbox = CallOutbox::new(incoming.clone(), "", "", Arc::new(sinks));
+        outbox.add("events", with_headers(&given)).unwrap();
+        let mut headers = outbox.take().remove(0).message.headers;
+        headers.remove(KEY);
+
+        let mut expected = with_headers(&given[..6]).headers;
+        typed.iter().for_each(|(name, value)| expected.set(*name, value.clone()));
+        assert_eq!(BTreeMap::from_iter(headers.iter()), BTreeMap::from_iter(expected.iter()));
     }
 }

@@ -246,6 +246,7 @@ mod tests {
         };
         let pairs = metadata(&invocation);
         let pairs: Vec<_> = pairs.iter().map(|(a, b)| (a.as_str(), b.as_str())).collect();
-        assert_eq!(pairs, [("type", "order"), ("raw", "//4="), (ID, "m-1"), (DELIVERY_COUNT, "2")]);
+        let added = [("pumphouse-id", "m-1"), ("pumphouse-delivery-count", "2")];
+        assert_eq!(pairs, [[("type", "order"), ("raw", "//4=")], added].concat());
     }
 }

@@ -19,6 +19,14 @@ CREATE TABLE pumphouse.queued_messages (
 CREATE INDEX queued_messages_by_position ON pumphouse.queued_messages (tenant, position);
 CREATE INDEX queued_messages_by_age ON pumphouse.queued_messages (tenant, subscription, published_at);
 
+CREATE TABLE pumphouse.scopes (
+    handler text,
+    first_name text,
+    subscription text NOT NULL,
+    source text NOT NULL,
+    PRIMARY KEY (handler, first_name)
+);
+
 -- An envelope had its fifth element, the ordering key, only if the key was long. It then ends with `"]`.
 UPDATE pumphouse.dead_letters
 SET envelope = substring(envelope FOR length(envelope) - 1) || ',null]'::bytea

@@ -41,6 +41,19 @@ pub(super) fn split_values(sql: &Transaction<'_>) -> Result<()> {
     Ok(())
 }
 
+/// From 7 to 8.
+pub(super) fn add_scopes(sql: &Transaction<'_>) -> Result<()> {
+    sql.execute_batch(
+        "CREATE TABLE scopes (
+            handler TEXT NOT NULL,
+            first_name TEXT NOT NULL,
+            subscription TEXT NOT NULL,
+            source TEXT NOT NULL,
+            PRIMARY KEY (handler, first_name)
+        ) STRICT",
+    )
+}
+
 fn select<T>(
     sql: &Transaction<'_>,
     statement: &str,

@@ -4,6 +4,7 @@
 mod logs;
 mod migrations;
 mod records;
+mod scopes;
 mod secrets;
 mod timeline;
 mod tokens;
@@ -24,7 +25,7 @@ pub(crate) const FILE: &str = "tenants.db";
 pub(crate) const SCHEMA: Schema = Schema {
     application_id: 0,
     first_version: 6,
-    migrations: &[migrations::split_values],
+    migrations: &[migrations::split_values, migrations::add_scopes],
     tables: include_str!("schema.sql"),
 };
 

@@ -83,3 +83,12 @@ CREATE TABLE timeline_deployments (
     handler TEXT NOT NULL,
     digest TEXT NOT NULL
 ) STRICT;
+
+-- Which subscription uses which of a handler's scopes of marks.
+CREATE TABLE scopes (
+    handler TEXT NOT NULL,
+    first_name TEXT NOT NULL,
+    subscription TEXT NOT NULL,
+    source TEXT NOT NULL,
+    PRIMARY KEY (handler, first_name)
+) STRICT;
