@@ -43,6 +43,7 @@ fill() {
     pumphouse publish orders --header order=2 --key k --content-type text/plain \
         --body '{"do":"reject-until-redriven","text":"on purpose"}'
     pumphouse publish both --body '{"do":"by-role","first":{"do":"log","text":"repeated"},"second":{"do":"sequence","steps":[{"do":"defer","ms":600000},{"do":"log","text":"done"}]}}'
+    pumphouse publish both --body '{"do":"by-role","first":{"do":"reject-until-redriven","text":"kept"},"second":{"do":"ack"}}'
     if [ "$kind" = shared ]; then
         pumphouse publish ledger --header order=1 --body '{"do":"publish","to":"events","body":"booked","key":"k","content_type":"text/plain","headers":{"a":"b"}}'
     fi
@@ -104,6 +105,7 @@ for kind in single shared; do
     if [ $kind = single ]; then
         cp -r state/paused "$out"
         dump_sqlite tenants.db ''
+        dump_sqlite queues.db ''
         dump_sqlite dead-letters.db "UPDATE entries SET seen_at = $never"
         dump_sqlite state.db "UPDATE marks SET until = ${never}000;
             UPDATE binding_states SET until = ${never}000, due = due * 0"

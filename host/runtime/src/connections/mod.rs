@@ -1,6 +1,7 @@
 //! The connections to brokers. They open the sources and destinations of subscriptions. A *sink* is
 //! an open destination, and a *binding* is one handler of a subscription.
 
+mod bookmark;
 pub(crate) mod databases;
 pub(crate) mod inspect;
 mod lazy;
@@ -26,9 +27,11 @@ use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::ports::{Queues, Sink, Source};
 use pumphouse_embedded::EmbeddedBroker;
 use pumphouse_pump::{Sinks, SystemClock};
-use pumphouse_store::queues::StoreQueues;
+use pumphouse_store::Store;
+use pumphouse_store::bookmarks::Bookmarks;
 use tokio::sync::OnceCell;
 
+use bookmark::StoredBookmark;
 use inspect::SinkAnswers;
 use lazy::LazyConnection;
 pub(crate) use shared::SharedSinks;
@@ -58,6 +61,8 @@ pub struct Connections {
     configured: Arc<[Arc<LazyConnection>]>,
     /// The queues in the store. `None` without a host.
     store: Option<Arc<dyn Connection>>,
+    /// `None` without a host.
+    bookmarks: Option<Arc<dyn Bookmarks>>,
     context: ConnectContext,
     sink_answers: Arc<SinkAnswers>,
 }
@@ -79,6 +84,7 @@ impl Connections {
         Self {
             configured: reuse_or_create(config, &[]),
             store: None,
+            bookmarks: None,
             context,
             sink_answers: Arc::default(),
         }
@@ -97,10 +103,10 @@ impl Connections {
         Ok(connections)
     }
 
-    /// Adds the queues in the host's store.
-    pub(crate) fn with_store(self, queues: Arc<dyn StoreQueues>) -> Self {
-        let store = StoreConnection::new(queues, self.context.clock.clone());
-        Self { store: Some(Arc::new(store)), ..self }
+    /// Adds the queues and the bookmarks in the host's store.
+    pub(crate) fn with_store(self, store: &Store) -> Self {
+        let queues = StoreConnection::new(store.queues.clone(), self.context.clock.clone());
+        Self { store: Some(Arc::new(queues)), bookmarks: Some(store.bookmarks.clone()), ..self }
     }
 
     /// Prepares the connections for a new configuration. Reuses each connection whose section in
@@ -109,6 +115,7 @@ impl Connections {
         let connections = Self {
             configured: reuse_or_create(config, &self.configured),
             store: self.store.clone(),
+            bookmarks: self.bookmarks.clone(),
             context: self.context.clone(),
             sink_answers: Arc::default(),
         };
@@ -312,7 +319,13 @@ impl Connections {
     }
 
     async fn open_source(&self, source: &SourceConfig) -> Result<OpenSource, OpenError> {
-        let opened = self.connect(&source.endpoint).await?.open_source(source).await;
+        let connection = self.connect(&source.endpoint).await?;
+        let opened = match self.bookmarks.clone() {
+            Some(store) => {
+                connection.open_source_at(source, &StoredBookmark::new(store, source)).await
+            }
+            None => connection.open_source(source).await,
+        };
         opened.map_err(|error| error.with_connection(&source.endpoint.connection))
     }
 

@@ -9,6 +9,7 @@
 //! each other, except that [`cluster`] hands out the parts that only a shared store has.
 //! [`migrations`] converts the records of older releases.
 
+pub mod bookmarks;
 pub mod cluster;
 pub mod dead_letters;
 pub mod envelope;
@@ -28,6 +29,7 @@ use pumphouse_contract::routing::BindingStates;
 use pumphouse_contract::scopes::Scopes;
 use pumphouse_contract::store::KeyStore;
 
+use crate::bookmarks::Bookmarks;
 use crate::cluster::Cluster;
 use crate::dead_letters::Index;
 use crate::logs::Logs;
@@ -54,6 +56,8 @@ pub struct Store {
     pub dead_letters: Arc<dyn Index>,
     /// The dead letters of subscriptions that name no destination.
     pub queues: Arc<dyn StoreQueues>,
+    /// The positions of consumer groups.
+    pub bookmarks: Arc<dyn Bookmarks>,
     /// The paused subscriptions.
     pub pauses: Arc<dyn Pauses>,
     /// The tokens of tenants.

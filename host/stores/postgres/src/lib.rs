@@ -28,6 +28,7 @@
 pub mod advice;
 mod batch;
 mod binding_states;
+mod bookmarks;
 mod cluster;
 mod connect;
 mod database;
@@ -59,6 +60,7 @@ use pumphouse_contract::TextError;
 use pumphouse_store::Store;
 
 use crate::binding_states::PostgresBindingStates;
+use crate::bookmarks::PostgresBookmarks;
 use crate::cluster::PostgresCluster;
 use crate::connect::Connector;
 pub use crate::connect::OpenError;
@@ -136,6 +138,7 @@ pub async fn open(
         binding_states,
         tokens: Arc::new(PostgresTokens(pool(TOKEN_CONNECTIONS))),
         tenants: Arc::new(PostgresTenants { database: for_tenants.clone() }),
+        bookmarks: Arc::new(PostgresBookmarks(for_tenants.clone())),
         scopes: Arc::new(PostgresScopes(for_tenants.clone())),
         secrets: Arc::new(PostgresSecrets { database: for_tenants }),
         logs: Arc::new(PostgresLogs {

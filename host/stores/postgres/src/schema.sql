@@ -259,6 +259,9 @@ CREATE TABLE pumphouse.scopes (
     PRIMARY KEY (handler, first_name)
 );
 
+-- The positions of consumer groups.
+CREATE TABLE pumphouse.bookmarks (name text PRIMARY KEY, position text NOT NULL);
+
 -- The secrets that tenants have set. The hosts encrypt their values in the document.
 CREATE TABLE pumphouse.secrets (
     handler text PRIMARY KEY,

@@ -107,6 +107,7 @@ fn open_with(directory: &Path, for_messages: Option<&Path>) -> Result<Store, Sto
         pauses: Arc::new(PauseFiles::new(directory)),
         tenants: tenants.clone(),
         scopes: tenants.clone(),
+        bookmarks: tenants.clone(),
         secrets: tenants.clone(),
         logs: tenants.clone(),
         timeline: tenants.clone(),

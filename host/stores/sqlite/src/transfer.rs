@@ -145,8 +145,8 @@ async fn copy_pauses(directory: &Path, shared: &dyn Pauses) -> Result<(), StoreE
     Ok(())
 }
 
-/// Copies the tenants' tokens, records, secrets, scopes, logs and versions. Keeps what the shared
-/// store already has, because that is newer.
+/// Copies the tables of `tenants.db`, except the charts. Keeps what the shared store already has,
+/// because that is newer.
 async fn copy_tenants(directory: &Path, shared: &Store) -> Result<(), StoreError> {
     if !directory.join(tenants::FILE).exists() {
         return Ok(());
@@ -161,6 +161,7 @@ async fn copy_tenants(directory: &Path, shared: &Store) -> Result<(), StoreError
     }
     own.copy_secrets(&*shared.secrets).await?;
     own.copy_scopes(&*shared.scopes).await?;
+    own.copy_bookmarks(&*shared.bookmarks).await?;
     own.copy_logs(&*shared.logs).await?;
     copy_versions(&own, &*shared.versions).await
 }

@@ -31,6 +31,7 @@ mod jobs;
 mod locks;
 mod logs;
 mod pauses;
+mod positions;
 mod queues;
 mod secrets;
 mod shared;

@@ -12,6 +12,7 @@ use crate::binding_states::{BILLING, DUE, SHIPPING, load, message, save, states}
 use crate::common::{HOUR, Hosts, commit, is_handled, job_lock, key, suspect};
 use crate::dead_letters::{letter, set_state};
 use crate::pauses::paused;
+use crate::positions::record;
 use crate::queues;
 use crate::tokens::token;
 use crate::versions::{ORDERS, deploy, get, history};
@@ -188,4 +189,18 @@ async fn the_queues_move_with_their_ids_and_their_order() {
     pumphouse_sqlite::move_to(directory.path(), &hosts.a).await.unwrap();
     assert_eq!(queues::read(&hosts.b, "acme").await, before);
     assert!(!directory.path().join("queues.db").exists());
+}
+
+#[tokio::test]
+async fn bookmarks_and_scopes_move() {
+    let directory = tempfile::tempdir().unwrap();
+    let single = pumphouse_sqlite::open(directory.path()).unwrap();
+    single.bookmarks.save("orders".into(), "7".into()).await.unwrap();
+    single.scopes.save(ORDERS, &record("renamed")).await.unwrap();
+    drop(single);
+
+    let Hosts { a, b, .. } = &Hosts::on_postgres().await;
+    pumphouse_sqlite::move_to(directory.path(), a).await.unwrap();
+    assert_eq!(b.bookmarks.read("orders".into()).await.unwrap().as_deref(), Some("7"));
+    assert_eq!(b.scopes.list(ORDERS).await.unwrap(), [record("renamed")]);
 }

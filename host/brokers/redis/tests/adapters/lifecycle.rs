@@ -22,6 +22,7 @@ pumphouse_e2e::tests! {
     the_example_works,
     d_1_a_redrive_does_not_publish_to_a_stream_with_another_group,
     the_host_reports_a_server_that_has_lost_its_data_and_goes_on,
+    a_group_that_is_lost_while_the_host_is_stopped_continues_where_it_began,
 }
 
 /// Each test has its own server.
@@ -119,4 +120,18 @@ fn the_host_reports_a_server_that_has_lost_its_data_and_goes_on() {
     });
     assert_eq!(host.log.with_message("messages lost").len(), 1);
     broker.stop_and_assert_empty(host);
+}
+
+fn a_group_that_is_lost_while_the_host_is_stopped_continues_where_it_began() {
+    let broker = Redis::new();
+    let before_the_first_start = broker.send("orders", "a", &done());
+    let env = broker.env();
+    assert_eq!(env.start().stop(), 0);
+
+    let waiting = broker.send_to_all("a", &done());
+    broker.server.run(&["XGROUP", "DESTROY", &broker.queue("orders"), "work"]);
+    let host = env.start();
+    host.wait_until_done(TIMEOUT, &waiting);
+    broker.stop_and_assert_empty(host);
+    assert!(!env.done_ids().contains(&before_the_first_start));
 }

@@ -27,6 +27,8 @@ CREATE TABLE pumphouse.scopes (
     PRIMARY KEY (handler, first_name)
 );
 
+CREATE TABLE pumphouse.bookmarks (name text PRIMARY KEY, position text NOT NULL);
+
 -- An envelope had its fifth element, the ordering key, only if the key was long. It then ends with `"]`.
 UPDATE pumphouse.dead_letters
 SET envelope = substring(envelope FOR length(envelope) - 1) || ',null]'::bytea

@@ -42,7 +42,7 @@ pub(super) fn split_values(sql: &Transaction<'_>) -> Result<()> {
 }
 
 /// From 7 to 8.
-pub(super) fn add_scopes(sql: &Transaction<'_>) -> Result<()> {
+pub(super) fn add_scopes_and_bookmarks(sql: &Transaction<'_>) -> Result<()> {
     sql.execute_batch(
         "CREATE TABLE scopes (
             handler TEXT NOT NULL,
@@ -50,7 +50,8 @@ pub(super) fn add_scopes(sql: &Transaction<'_>) -> Result<()> {
             subscription TEXT NOT NULL,
             source TEXT NOT NULL,
             PRIMARY KEY (handler, first_name)
-        ) STRICT",
+        ) STRICT;
+        CREATE TABLE bookmarks (name TEXT PRIMARY KEY, position TEXT NOT NULL) STRICT",
     )
 }
 

@@ -1,6 +1,7 @@
 //! The tenants' data of a single host: versions, secrets, tokens, log lines and charts. It is in a
 //! separate SQLite file, so that a large upload never delays deduplication.
 
+mod bookmarks;
 mod logs;
 mod migrations;
 mod records;
@@ -25,7 +26,7 @@ pub(crate) const FILE: &str = "tenants.db";
 pub(crate) const SCHEMA: Schema = Schema {
     application_id: 0,
     first_version: 6,
-    migrations: &[migrations::split_values, migrations::add_scopes],
+    migrations: &[migrations::split_values, migrations::add_scopes_and_bookmarks],
     tables: include_str!("schema.sql"),
 };
 

@@ -92,3 +92,6 @@ CREATE TABLE scopes (
     source TEXT NOT NULL,
     PRIMARY KEY (handler, first_name)
 ) STRICT;
+
+-- The positions of consumer groups.
+CREATE TABLE bookmarks (name TEXT PRIMARY KEY, position TEXT NOT NULL) STRICT;

@@ -21,6 +21,7 @@ pumphouse_e2e::tests! {
     dev_commits_and_shows_why_a_commit_fails: c,
     a_stopping_host_ends_a_statement_that_ignores_cancellation: postgres,
     a_canary_that_could_do_lasting_harm_is_refused_or_rolled_back: postgres,
+    s_5_a_renamed_subscription_finds_its_marks_in_the_database_on_a_new_machine: postgres,
     t_7_a_redrive_repeats_a_committed_transaction_only_by_force: postgres,
     t_8_commands_that_need_a_rollback_refuse_manual_transactions: postgres,
 }
@@ -219,6 +220,30 @@ fn a_stopping_host_ends_a_statement_that_ignores_cancellation() {
 
     host.stop();
     assert_eq!(sleeping(), 0);
+}
+
+fn s_5_a_renamed_subscription_finds_its_marks_in_the_database_on_a_new_machine() {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let postgres = runtime.block_on(Postgres::start()).unwrap();
+    let url = runtime.block_on(postgres.create_database()).unwrap();
+    let database = runtime.block_on(Postgres::connect(&url)).unwrap();
+    let execute = |text| runtime.block_on(database.execute(text, &[])).unwrap();
+    execute("CREATE ROLE work LOGIN PASSWORD 'a' IN ROLE pg_write_all_data");
+    execute("CREATE SCHEMA AUTHORIZATION work");
+    execute("CREATE TABLE deposits ()");
+
+    let grant = "grants.database.url = { env = 'URL' }\ngrants.publish";
+    let config = publishing().replace("grants.publish", grant) + "deduplicate.key = 'header:key'";
+    let script = sql("INSERT INTO deposits DEFAULT VALUES", &[], &json!({ "do": "ack" }));
+    for name in ["work", "renamed"] {
+        let mut env =
+            TestEnv::new(&config.replace("subscriptions.work", &format!("subscriptions.{name}")));
+        env.set_var("URL", &url.replace("postgres@", "work:a@"));
+        let host = env.start();
+        env.publish_with(name, &["--header", "key=k"], &script);
+        host.wait_until(TIMEOUT, "the removal", || env.peek("work").is_empty());
+        assert_eq!(execute("SELECT FROM deposits"), 1);
+    }
 }
 
 fn t_7_a_redrive_repeats_a_committed_transaction_only_by_force() {

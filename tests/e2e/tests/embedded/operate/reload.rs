@@ -3,7 +3,7 @@
 use pumphouse_e2e::script::{done, done_after, handler, hang_once};
 use pumphouse_e2e::{Host, Signal, TIMEOUT, TestEnv, publish_to};
 
-use crate::support::common::set;
+use crate::support::common::{set, work};
 
 pumphouse_e2e::tests! {
     an_invalid_configuration_changes_nothing,
@@ -11,6 +11,7 @@ pumphouse_e2e::tests! {
     a_change_during_the_start_is_applied,
     a_reload_adds_a_large_tenant_and_logs_each_changed_grant,
     a_reload_neither_aborts_a_long_call_nor_waits_for_it,
+    s_5_a_renamed_subscription_keeps_its_marks,
 }
 
 fn subscription(name: &str) -> String {
@@ -200,4 +201,18 @@ fn a_reload_adds_a_large_tenant_and_logs_each_changed_grant() {
         ]
     );
     assert!(!host.log.text().contains("-value"));
+}
+
+fn s_5_a_renamed_subscription_keeps_its_marks() {
+    let config = work("deduplicate.key = 'header:key'");
+    let env = TestEnv::new(&config);
+    let host = env.start();
+    env.publish_with("work", &["--header", "key=k"], &done());
+    host.wait_until_settled(TIMEOUT);
+
+    env.configure(&config.replace("subscriptions.work", "subscriptions.renamed"));
+    host.wait_until(TIMEOUT, "the new name", || running(&host) == ["renamed"]);
+    env.publish_with("renamed", &["--header", "key=k"], &done());
+    host.wait_until_settled(TIMEOUT);
+    assert_eq!(env.done_ids().len(), 1);
 }

@@ -21,10 +21,15 @@ const BROKER_FILE: &str = "broker/broker.sqlite";
 const FILES: [&str; 4] = [BROKER_FILE, "state.db", "dead-letters.db", "tenants.db"];
 
 /// The folders in `tests/frozen`, oldest first.
-const RELEASES: [&str; 2] = [FIRST_RELEASE, RELEASE_0_1];
+const RELEASES: [&str; 3] = [FIRST_RELEASE, RELEASE_0_1, "store-18"];
 const FIRST_RELEASE: &str = "commit-2da0c860";
 /// Also has the configuration that all releases were recorded with.
 const RELEASE_0_1: &str = "release-0.1";
+
+/// Whether the release has recorded a dead letter in the store's queues.
+fn has_store_queues(release: &str) -> bool {
+    sample_path(release, "single/queues.db.sql").exists()
+}
 
 fn sample_path(release: &str, name: &str) -> PathBuf {
     root().join("tests/frozen").join(release).join(name)
@@ -53,7 +58,7 @@ fn restore_file(env: &TestEnv, release: &str, kind: &str, file: &str) {
 
 fn restore_single_host(release: &str) -> TestEnv {
     let env = create_env("", "");
-    for file in FILES {
+    for file in FILES.into_iter().chain(has_store_queues(release).then_some("queues.db")) {
         restore_file(&env, release, "single", file);
     }
     fs::create_dir(env.path("state/paused")).unwrap();
@@ -97,7 +102,9 @@ fn start_and_continue(env: &TestEnv, release: &str, kind: &str) -> Host {
     // finished. A handler logs "repeated" if the host repeats finished work.
     let _ = env.command("resume", &["orders"]).ok();
     host.wait_until(TIMEOUT, "both messages", || env.done_ids().len() >= 2);
-    let _ = env.dead_letters(&["redrive", "--all"]).ok();
+    let redrive = env.dead_letters(&["redrive", "--all"]).ok().stdout;
+    let dead_letters = 1 + usize::from(has_store_queues(release));
+    assert!(redrive.ends_with(&format!("{dead_letters} handled\n")), "{redrive}");
     assert!(env.peek("dead").is_empty());
     assert!(host.log.ids_with_text("repeated").is_empty());
 
