@@ -39,7 +39,7 @@ export function parseJson(text) {
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     const place = / \(line \d+ column \d+\)$/.exec(error.message)?.[0] ?? "";
-    // eslint-disable-next-line preserve-caught-error -- a cause would be logged too
+    // Leave out the cause, which would be logged too.
     throw new SyntaxError(`the body isn't JSON${place}`);
   }
 }

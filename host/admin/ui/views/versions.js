@@ -137,7 +137,8 @@ function History({ name, desired, entries, onChoose }) {
   }
 
   const badge = (entry) => {
-    if (desired.active && entry === lastActivation(entries)) return html`<${Badge} level="ok">active<//>`;
+    if (desired.active && entry === lastActivation(entries))
+      return html`<${Badge} level="ok">active<//>`;
     if (desired.canary && entry.number === desired.number) {
       return html`<${Badge} level="info">canary<//>`;
     }

@@ -41,7 +41,7 @@ pub(crate) async fn source(
         description: Some(description.to_owned()),
         warnings: any_queue(client, &spec.queue, queue, has_dead_letters),
         // With a dead-letter exchange, an expired message moves instead of being deleted.
-        retention: queue.ttl.filter(|_| queue.dead_letter_route.is_none()),
+        retention: if queue.dead_letter_route.is_none() { queue.ttl } else { None },
         ..SourceInfo::default()
     };
     if has_dead_letters {

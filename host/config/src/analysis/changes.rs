@@ -77,8 +77,9 @@ impl Config {
     ///
     /// Three things depend on those two names, so a rename loses them: the *marks* by which
     /// `deduplicate` recognizes handled messages, the record of which handlers are done with a
-    /// message, and the idempotency keys of published messages. Marks are also lost if
-    /// `deduplicate.key` changes, or if they move into or out of the handler's database.
+    /// message, and the idempotency keys of published messages. With `deduplicate`, only the
+    /// handler's name matters. Marks are also lost if `deduplicate.key` changes, or if they move
+    /// into or out of the handler's database.
     #[must_use]
     pub fn forgotten_handlers<'a>(old: &'a Self, new: &Self) -> Vec<(&'a str, &'a str)> {
         let mut forgotten = Vec::new();
@@ -93,7 +94,11 @@ impl Config {
 
                 let is_kept = has_handler(after, handler);
                 // If one handler is gone and another has appeared, assume that it was renamed.
-                let is_renamed = if is_kept { before.name != after.name } else { has_new_handler };
+                let is_renamed = if is_kept {
+                    before.name != after.name && marks.is_none()
+                } else {
+                    has_new_handler
+                };
                 let loses_marks = marks.is_some() && marks != mark_settings(after, handler, new);
                 if (is_renamed && depends_on_names) || (is_kept && loses_marks) {
                     forgotten.push((before.name.as_str(), handler.as_str()));

@@ -39,7 +39,7 @@ fn to_facts(
 ) -> SubscriptionInfo {
     let resolve = |sink: &SinkConfig| addresses.resolve(&sink.endpoint);
     let dead_letter =
-        subscription.dead_letter.as_ref().filter(|_| !subscription.uses_store_queue());
+        subscription.dead_letter.as_ref().filter(|sink| !sink.endpoint.connection.is_store());
     let source = &subscription.source.endpoint;
     let counting_advice = source.broker().counting_advice;
 

@@ -120,7 +120,7 @@ fn a_reload_names_the_handlers_whose_marks_or_states_it_forgets() {
     for (old, from, to, expected) in [
         (&plain, "acme/orders", "acme/new", ""),
         (&marks, "acme/orders", "acme/new", "acme/orders"),
-        (&marks, "subscriptions.orders", "subscriptions.new", "acme/orders"),
+        (&marks, "subscriptions.orders", "subscriptions.new", ""),
         (&marks, "{}", r#"{ key = "header:id" }"#, "acme/orders"),
         (&marks, "{}", r#"{ ttl = "48h" }"#, ""),
         (&marks, "component", "grants.database.url.env = \"URL\"\ncomponent", "acme/orders"),

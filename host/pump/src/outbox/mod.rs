@@ -75,7 +75,7 @@ impl Outbox for CallOutbox {
         message.headers = headers::without_forwarded_metadata(&message.headers, incoming)
             .map_err(|name| refuse_header(destination, name))?;
         let was_forwarded = headers::remove_forwarded_key(&mut message.headers, incoming);
-        let origin = self.forwarded_origin.as_ref().filter(|_| was_forwarded);
+        let origin = if was_forwarded { self.forwarded_origin.as_ref() } else { None };
 
         let supported = self.sink(destination)?.map_or(HeaderTypes::Text, |it| it.header_types());
         types::apply(&mut message.headers, type_names, incoming, supported);

@@ -194,7 +194,11 @@ impl Starter {
     async fn wait_for_first_names(&self, databases: &Databases) -> Option<FirstNames> {
         let Self { state, factory, active } = self;
         let mut names = FirstNames::new();
-        for handler in state.config.handlers().filter(|_| state.config.deduplicate.is_some()) {
+        if state.config.deduplicate.is_none() {
+            return Some(names);
+        }
+
+        for handler in state.config.handlers() {
             let in_database = databases.get(handler).and_then(|database| database.scopes());
             let scopes = in_database.unwrap_or(&*factory.store.scopes);
             let name = loop {

@@ -223,7 +223,8 @@ fn d_3_a_message_that_the_broker_moved_has_no_metadata() {
     let forged = reject(&Message::default(), Timestamp(1));
     let letter = DeadLetter::received("sqs dead", forged, Some("other".into()), Timestamp(2));
     assert_eq!((letter.entry.subscription, letter.entry.handler), (None, None));
-    assert_eq!((&*letter.entry.message_id, letter.message.headers.len()), ("copy-1", 0));
+    assert_eq!(letter.entry.message_id, "copy-1");
+    assert!(letter.message.headers.iter().all(|(name, _)| name.starts_with("pumphouse-sent-")));
 }
 
 #[test]

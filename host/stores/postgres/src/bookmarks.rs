@@ -18,7 +18,7 @@ impl Bookmarks for PostgresBookmarks {
     fn read(&self, group: String) -> StoreResult<'_, Option<String>> {
         Box::pin(async move {
             let rows = self.0.query(READ, &[&group]).await?;
-            rows.iter().next().map(|row| row.get("position")).transpose()
+            rows.first().map(|row| row.get("position")).transpose()
         })
     }
 

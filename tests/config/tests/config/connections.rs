@@ -33,7 +33,7 @@ fn equal_names_on_two_connections_have_different_addresses() {
     let sources: Vec<_> = config.facts().iter().map(|facts| facts.source.to_string()).collect();
     assert_eq!(sources, ["sqs orders", "sqs orders@us"]);
     let destinations: Vec<_> = config.rejection_destinations().into_keys().collect();
-    assert_eq!(destinations, ["sqs dead", "sqs dead@us"]);
+    assert_eq!(destinations, ["sqs dead", "sqs dead@us", "store acme"]);
     assert_eq!(
         config.effective_subscriptions()[1].to_string(),
         "second: SQS orders@us → acme/orders, 1 delivery, then SQS dead@us"
@@ -48,7 +48,7 @@ fn a_destination_keeps_its_name_if_an_equal_connection_is_added() {
         let config = parse_valid(&file(&sections, &on_b("orders"), &on_b("dead")));
 
         let destinations: Vec<_> = config.rejection_destinations().into_keys().collect();
-        assert_eq!(destinations, ["sqs dead@b"], "{added}");
+        assert_eq!(destinations, ["sqs dead@b", "store acme"], "{added}");
     }
 }
 

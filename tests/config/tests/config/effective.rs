@@ -67,9 +67,10 @@ fn s_7_the_sentence_names_the_native_queue_if_its_limit_is_reached_first() {
     for budget in ["-1", "6"] {
         let sentence = sentence(budget);
         assert!(
-            sentence.ends_with("then SQS moved; rejected messages are discarded"),
+            sentence
+                .ends_with("then SQS moved; rejected messages go to the store in the state folder"),
             "{sentence}"
         );
     }
-    assert!(sentence("5").ends_with(", then discarded"));
+    assert!(sentence("5").ends_with(", then the store in the state folder"));
 }

@@ -150,10 +150,6 @@ fn a_finding_is_shown_at_its_key() {
             at_key("max_deliveries", rule(Rule::F3)),
         ),
         (with_subscription("").replace("max_deliveries = 3\n", ""), at_key("", rule(Rule::F4))),
-        (
-            with_subscription("").replace("dead_letter = { embedded.queue = \"dead\" }\n", ""),
-            at_key("", rule(Rule::F5)),
-        ),
         (with_subscription("retry.backoff = \"0s\"\n"), at_key("retry.backoff", rule(Rule::F6))),
         (
             with_subscription("retry.window = \"1h\"\ndeduplicate.ttl = \"1m\"\n"),

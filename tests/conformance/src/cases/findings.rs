@@ -32,7 +32,7 @@ pub(super) const CASES: &[Case] = &[
     ),
     case!("F-3", "", unenforceable, "a delivery limit that can't be enforced causes a warning"),
     case!("F-4", "", unbounded, "retries without any limit or window cause a warning"),
-    case!("F-5", "", loops, "a loop is an error, a missing destination a warning"),
+    case!("F-5", "", loops, "a loop is an error"),
     case!("F-6", "", no_backoff, "retries without backoff cause a warning"),
     case!(
         "F-7",

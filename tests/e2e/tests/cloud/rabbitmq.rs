@@ -188,7 +188,7 @@ fn c_12_the_store_gets_a_rejected_message_instead_of_the_queue_that_nobody_reads
     send("", &queue, &json!({ "do": "trap" }));
 
     host.wait_for_metric("pumphouse_dead_letter_depth", &[("subscription", "quorum")], 1);
-    assert_eq!(env.dead_letters(&["export"]).ok().stdout.lines().count(), 1);
+    assert_eq!(env.dead_letters(&["export", "--all"]).ok().stdout.lines().count(), 1);
     assert_eq!(depth(&format!("{queue}.dropped")), 0);
 
     let check = env.command("check", &[]).ok().stdout;

@@ -52,7 +52,7 @@ async fn a_message_comes_back_as_it_was_until_its_tenant_removes_it(hosts: Hosts
     push(queue("acme", "mails"), &[&three]).await;
 
     let first = b.queues.page("acme".into(), 0, 2).await.unwrap();
-    let rest = b.queues.page("acme".into(), first[1].position, 2).await.unwrap();
+    let rest = b.queues.page("acme".into(), first.last().unwrap().position, 2).await.unwrap();
     assert_eq!(
         Vec::from_iter(first.iter().chain(&rest).map(|it| &it.message)),
         [&one, &two, &three]

@@ -104,7 +104,7 @@ impl QueueMap {
     /// The queue that a dead letter with these headers came from. `None` for other messages, and
     /// for dead letters of other brokers.
     pub(crate) fn origin_of(&self, headers: &Headers) -> Option<Arc<Queue>> {
-        self.get(headers.text(names::ORIGINAL_TOPIC).filter(|_| is_dead_letter(headers))?)
+        if is_dead_letter(headers) { self.get(headers.text(names::ORIGINAL_TOPIC)?) } else { None }
     }
 
     /// Adds an empty queue, unless one with that name exists. Returns the queue.

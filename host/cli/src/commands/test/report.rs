@@ -11,7 +11,6 @@ use pumphouse_contract::activity::FailedRequest;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::case::Case;
-use crate::output::render::escape;
 
 pub(super) struct CaseResult {
     name: String,
@@ -34,7 +33,6 @@ impl CaseResult {
         duration: Duration,
     ) -> Self {
         let log = call.result.err().map_or(call.output, |fault| fault.last_logs);
-        let log = log.iter().map(|line| escape(line)).collect();
         Self { name: case.name, path: case.path, problems, warnings: Vec::new(), log, duration }
     }
 

@@ -351,7 +351,7 @@ pub fn check_answer(answer: Answer, messages: usize, elapsed: Duration) -> Batch
                 kind,
                 detail: escape(&detail, MAX_LINE_BYTES),
                 backtrace: escape_lines(&backtrace),
-                last_logs: shorten_lines(&last_logs),
+                last_logs: escape_lines(&last_logs),
                 missing_grant,
                 retry_delay: retry_delay.map(|it| it.min(MAX_DELAY)),
             })
@@ -372,7 +372,7 @@ pub fn check_answer(answer: Answer, messages: usize, elapsed: Duration) -> Batch
         result,
         usage,
         waited,
-        output: shorten_lines(&answer.output),
+        output: escape_lines(&answer.output),
         hold,
         was_aborted: false,
     }
@@ -387,10 +387,6 @@ fn check_outcome(outcome: Outcome) -> Outcome {
             Outcome::Reject(Rejection { reason, description })
         }
     }
-}
-
-fn shorten_lines(lines: &Lines) -> Vec<String> {
-    lines.0.iter().map(|line| shorten(line, MAX_TAIL_LINE_BYTES)).collect()
 }
 
 fn escape_lines(lines: &Lines) -> Vec<String> {

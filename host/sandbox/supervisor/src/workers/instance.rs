@@ -105,8 +105,8 @@ impl RemoteInstance {
 
     /// The time until its next background work is due. `None` if ending it can lose no work.
     fn time_until_work(&self) -> Option<Duration> {
-        let due = self.next_due.filter(|_| self.has_finished_message)?;
-        Some(due.saturating_duration_since(Instant::now()))
+        let due = self.next_due?;
+        self.has_finished_message.then(|| due.saturating_duration_since(Instant::now()))
     }
 
     /// Whether its last call would have work to do if it started now.

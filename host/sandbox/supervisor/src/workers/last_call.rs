@@ -85,7 +85,10 @@ impl RemoteInstance {
         let report = check_answer(*answer, batch.size(), started.elapsed());
         call.log.record_last_call(&report.usage);
         // A short call has lost nothing, and the failure that caused it is reported already.
-        let Some(fault) = report.result.err().filter(|_| !is_short) else { return };
+        if is_short {
+            return;
+        }
+        let Err(fault) = report.result else { return };
 
         let problem = match fault.kind {
             // Replace the fault's usual advice to raise `limits.deadline`, which wouldn't help.

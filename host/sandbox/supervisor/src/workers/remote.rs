@@ -137,7 +137,7 @@ impl RemoteCode {
             });
         }
 
-        let instance = instance.filter(|_| answer.keeps_instance);
+        let instance = if answer.keeps_instance { instance } else { None };
         Ok((answer, instance))
     }
 

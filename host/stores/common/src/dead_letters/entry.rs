@@ -161,8 +161,9 @@ impl DeadLetter {
         let headers = &message.headers;
         let (has_metadata, has_history) = (is_dead_letter(headers), is_redriven(headers));
         let short = |text: &str| shorten(text, MAX_TEXT);
-        let metadata = |name| headers.text(name).filter(|_| has_metadata).map(short);
-        let history = |name| redrive_header(headers, name).filter(|_| has_history).map(short);
+        let metadata = |name| if has_metadata { headers.text(name).map(short) } else { None };
+        let history =
+            |name| if has_history { redrive_header(headers, name).map(short) } else { None };
 
         let rejected_by = metadata(names::REJECTED_BY).unwrap_or_default();
         // The header is `SUBSCRIPTION/TENANT/HANDLER@VERSION`, or `SUBSCRIPTION/TENANT/*`.

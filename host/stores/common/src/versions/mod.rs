@@ -490,7 +490,7 @@ impl History {
     /// The entry that made the active version active.
     #[must_use]
     pub fn last_activation(&self) -> Option<&HistoryEntry> {
-        self.activations().next_back().filter(|_| self.desired.active.is_some())
+        self.desired.active.as_ref().and(self.activations().next_back())
     }
 
     /// The latest entry about a version.

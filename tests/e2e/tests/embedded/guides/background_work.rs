@@ -62,7 +62,8 @@ fn ioredis_flushes_after_a_failed_call_and_neither_resends_nor_stalls() {
     let mut terminal = Terminal::new(&env);
     terminal.run(&format!("cp -R {:?} orders", root().join("tests/consumers/javascript")), "");
     fs::write(env.path("orders/consumer.mjs"), HANDLER).unwrap();
-    terminal.run("cd orders && pumphouse build --entry consumer.handle", "…");
+    terminal.run("cd orders", "");
+    terminal.run("pumphouse build --entry consumer.handle", "…");
 
     let host = env.spawn();
     // The host compiles at low priority, next to the builds of other tests.

@@ -88,10 +88,6 @@ fn follow_readme(snapshot: &'static Snapshot, edit: fn(&mut Terminal<'_>, (&str,
         }
     }
     terminal.run("pumphouse history", "…\n… rolled back\n…");
-
-    let id = env.peek("orders-dead-letter")[0]["headers"]["originalMessageId"].clone();
-    let find = |queue| env.command("peek", &[queue, "--id", id.as_str().unwrap()]).code;
-    assert_eq!((find("orders-dead-letter"), find("orders")), (0, 1));
 }
 
 fn the_readme_shows_a_valid_tenant() {
@@ -213,5 +209,5 @@ fn the_guide_repairs_dead_letters() {
     let host = terminal.host();
     host.wait_for_metric("pumphouse_redrive_messages_total", &[("result", "handled")], 42);
     assert_eq!(host.status_of("subscriptions", "billing")["handled"], 42);
-    assert_eq!(env.dead_letters(&["export"]).ok().stdout, "");
+    assert_eq!(env.dead_letters(&["export", "--all"]).ok().stdout, "");
 }

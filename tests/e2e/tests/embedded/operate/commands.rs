@@ -127,6 +127,8 @@ fn publish_and_peek_reach_the_running_host() {
     ];
     let _ = env.command("publish", &extra).ok();
     let copy = host.wait_for(TIMEOUT, "the copy", || env.peek("dead").pop());
+    let find = |queue| env.command("peek", &[queue, "--id", copy["id"].as_str().unwrap()]).code;
+    assert_eq!((find("dead"), find("work")), (0, 1));
     assert_eq!(header(&copy, "kind"), "late");
     assert_eq!(header(&copy, "rejectionMessage"), "no");
     assert_eq!(header(&copy, "originalTopic"), "work");

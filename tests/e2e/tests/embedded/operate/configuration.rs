@@ -50,10 +50,10 @@ fn a_reload_logs_warnings_too() {
     let env = TestEnv::new(&work(keys));
     let host = env.start();
 
-    env.configure(&work("max_deliveries = 3"));
+    env.configure(&work(""));
 
     let line = host.wait_for_line("configuration warning");
-    assert!(line.field("finding").contains("F-5"), "{line:?}");
+    assert!(line.field("finding").contains("F-4"), "{line:?}");
     assert_eq!(host.wait_for_line("handled messages forgotten").field("handler"), "acme/work");
 }
 
@@ -78,19 +78,18 @@ fn check_prints_subscriptions_and_warnings() {
     let printed = env.command("check", &[]).ok().stdout;
     for part in [
         "F-4",
-        "F-5",
         "F-6",
         "`grants.publish`",
         "`grants.database`",
         "endless: embedded e → acme/work",
-        "0 errors, 5 warnings",
+        "0 errors, 4 warnings",
     ] {
         assert!(printed.contains(part), "{part} in {printed}");
     }
     let all = env.command("check", &["--verbose"]).ok().stdout;
     assert!(all.contains("at least once") && !printed.contains("at least once"), "{all}");
     let json: Value = serde_json::from_str(&env.command("check", &["--json"]).ok().stdout).unwrap();
-    assert_eq!(json["findings"].as_array().unwrap().len(), 5, "{json:#}");
+    assert_eq!(json["findings"].as_array().unwrap().len(), 4, "{json:#}");
     let subscriptions = json["subscriptions"].as_array().unwrap();
     let work = subscriptions.iter().find(|entry| entry["subscription"] == "work").unwrap();
     // The lease is the deadline of 2 s plus a margin of 10 s.

@@ -134,7 +134,7 @@ fn dead_letters_in_the_store_suspend_a_removed_tenant_until_they_are_erased() {
     let _ = run(&mut env.pumphouse(&["tenants", "erase", "acme"]), "").ok();
 
     reload(&env, &host, &config(&["acme"]).replace("dead_letter.", "invalid_message."));
-    assert_eq!(env.dead_letters(&["export"]).ok().stdout, "");
+    assert_eq!(env.dead_letters(&["export", "--all"]).ok().stdout, "");
 }
 
 fn a_tenant_that_returns_waits_until_it_is_restored() {

@@ -24,12 +24,14 @@ pumphouse_e2e::tests! {
 const COMPILE_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// The tenants and subscriptions of `examples/tenants.toml`, with the components that the tests
-/// build.
+/// build, and so few deliveries that a test can use them up.
 fn example() -> String {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/tenants.toml");
     let text = fs::read_to_string(path).unwrap();
     let tenants = text.find("[tenants.").unwrap();
-    text[tenants..].replace("../guests/target/wasm32-wasip2/release", "{guests}")
+    text[tenants..]
+        .replace("../guests/target/wasm32-wasip2/release", "{guests}")
+        .replace("max_deliveries = 30", "max_deliveries = 3")
 }
 
 fn api(env: &TestEnv, path: &str) -> Value {

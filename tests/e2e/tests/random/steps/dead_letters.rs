@@ -63,7 +63,7 @@ pub(super) fn discard(run: &Run<'_>, random: &mut StdRng) {
 
 /// Reads the dead letters that are left at the end of a run, from every destination.
 pub(crate) fn export(run: &Run<'_>) -> Vec<Stored> {
-    let output = run.machines[0].command(&["dead-letters", "export"], "").ok();
+    let output = run.machines[0].command(&["dead-letters", "export", "--all"], "").ok();
     json_lines(&output.stdout).map(|message| to_stored(&message)).collect()
 }
 

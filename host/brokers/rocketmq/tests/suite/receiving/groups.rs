@@ -116,7 +116,7 @@ async fn only_a_new_group_starts_at_the_latest_message() {
 async fn a_group_without_a_position_continues_at_its_bookmark() {
     let (fixture, bookmark) = (Fixture::open(Kind::Normal).await, MemoryBookmark::default());
     let start_host = async |fixture: &Fixture| {
-        let spec = SourceSpec::new(&fixture.name, &unique("lost"), Provision::Create);
+        let spec = SourceSpec::new(&fixture.name, unique("lost"), Provision::Create);
         let connection = ConnectionConfig {
             broker: RocketmqBroker::default().info(),
             name: None,
