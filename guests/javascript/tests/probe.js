@@ -38,6 +38,10 @@ const cases = {
   strict: () => assignUndeclared(),
   sharing: () => (checkSharing(), ack()),
   count: () => reject(++calls),
+  "typed-headers"(message) {
+    publish("orders", "", { headers: message.json() });
+    return ack();
+  },
   "publish-later"() {
     published = resumed.then(() => publish("orders", "late")).catch(String);
     return ack();

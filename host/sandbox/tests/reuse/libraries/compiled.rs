@@ -1,6 +1,5 @@
-//! Tests handlers in Go and C: publishing, and the environment variables and files that their
-//! standard libraries reach through a WASI adapter. A *probe* is a test handler that does what its
-//! message's id says.
+//! Tests publishing, and the environment variables and files that the standard libraries of Go and
+//! C reach through a WASI adapter. A *probe* is a test handler that does what its message's id says.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -17,6 +16,7 @@ in_languages! {
     an_asset_can_be_copied_to_the_temporary_folder: c go;
     a_source_file_is_not_bundled_and_the_error_says_what_is: c go;
     a_message_is_published_with_all_its_parts: c go;
+    a_header_may_be_a_number_or_a_list_but_no_object: javascript;
 }
 
 async fn settings_and_secrets_are_variables(language: &'static str) {
@@ -78,4 +78,21 @@ async fn a_message_is_published_with_all_its_parts(language: &'static str) {
     };
     let expected = [("audit".to_owned(), Outgoing::default()), ("shipping".to_owned(), full)];
     assert_eq!(*published.0.lock().unwrap(), expected);
+}
+
+async fn a_header_may_be_a_number_or_a_list_but_no_object(language: &'static str) {
+    let probe = Probe::of(language).await;
+    let published = Arc::new(Published::default());
+    let invocation = Invocation {
+        effects: Effects { outbox: Some(published.clone()), ..Effects::default() },
+        ..common::invocation("typed-headers", r#"{"price": 250, "tags": ["gift"], "id": "7"}"#)
+    };
+    assert_eq!(probe.handler.version().call(invocation).await.result, Ok(Outcome::Ack));
+
+    let types = ("pumphouse-new-types", r#"{"price":"Number","tags":"String.Array"}"#);
+    let expected = [("price", "250"), ("tags", r#"["gift"]"#), ("id", "7"), types];
+    assert_eq!(published.0.lock().unwrap()[0].1.headers, expected.into_iter().collect());
+
+    let fault = probe.fault("typed-headers", r#"{"address": {}}"#).await;
+    assert!(fault.detail.contains(r#""address" must be text, a number or a list"#), "{fault:?}");
 }

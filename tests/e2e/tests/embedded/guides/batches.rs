@@ -54,6 +54,8 @@ fn a_bad_order_is_a_dead_letter_and_the_others_are_stored_once() {
     terminal.run("cd orders", "");
     terminal.run(&format!("export ORDERS_URL='{url}'"), "");
     let steps = steps.replace("localhost:9092", &kafka.address());
+    // The bad order must use up its deliveries during the test.
+    let steps = steps.replace("max_deliveries = 30", "max_deliveries = 3");
     code_blocks(&steps).skip(1).for_each(|block| terminal.follow(block));
 
     let host = terminal.host();
