@@ -223,7 +223,8 @@ impl File<'_> {
         match features.key {
             DedupKey::None => {}
             DedupKey::Id => self.add("deduplicate.key = 'id'"),
-            DedupKey::Header => self.add(format!("deduplicate.key = 'header:{KEY_HEADER}'")),
+            // The sender writes the name in lower case.
+            DedupKey::Header => self.add(format!("deduplicate.key = 'header:{}'", KEY_HEADER.to_uppercase())),
         }
         if features.has_short_ttl {
             self.add(format!("deduplicate.ttl = '{}s'", SHORT_TTL.as_secs()));
