@@ -154,7 +154,7 @@ impl<'a> Redriver<'a> {
         let DestinationInfo { name: destination, subscriptions, .. } = self.destination;
         let Some(target) = self.context.catalog.target(name) else {
             return Err(Failed(format!(
-                "subscription {name} does not exist; if it was renamed, add --to"
+                "subscription {name} does not exist; if it was renamed, add --to NEW_NAME"
             )));
         };
         if !subscriptions.iter().any(|subscription| subscription == name) {

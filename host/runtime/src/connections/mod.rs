@@ -60,7 +60,7 @@ pub(crate) struct Endpoints {
 pub struct Connections {
     configured: Arc<[Arc<LazyConnection>]>,
     /// The queues in the store. `None` without a host.
-    store: Option<Arc<dyn Connection>>,
+    store: Option<Arc<StoreConnection>>,
     /// `None` without a host.
     bookmarks: Option<Arc<dyn Bookmarks>>,
     context: ConnectContext,
@@ -104,8 +104,9 @@ impl Connections {
     }
 
     /// Adds the queues and the bookmarks in the host's store.
-    pub(crate) fn with_store(self, store: &Store) -> Self {
+    pub(crate) fn with_store(self, store: &Store, config: &Config) -> Self {
         let queues = StoreConnection::new(store.queues.clone(), self.context.clock.clone());
+        queues.activate(config);
         Self { store: Some(Arc::new(queues)), bookmarks: Some(store.bookmarks.clone()), ..self }
     }
 
@@ -134,6 +135,11 @@ impl Connections {
             lazy.connect(&self.context).await?;
         }
         Ok(())
+    }
+
+    /// Call this when a reload has made `config` the active configuration.
+    pub(crate) fn activate(&self, config: &Config) {
+        self.store.iter().for_each(|store| store.activate(config));
     }
 
     /// Drops the connections that `new` doesn't share.

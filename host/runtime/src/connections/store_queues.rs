@@ -1,6 +1,7 @@
 //! Presents the queues in the host's store as a broker. So rejecting, listing, redriving and
 //! discarding work as they do for any other destination.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use pumphouse_broker_common::batch::{BatchLimits, BatchSender, Batcher, SendResu
 use pumphouse_broker_common::{
     CallError, Connection, Endpoint, ErrorKind, OpenError, OpenSource, SourceConfig, Timeouts,
 };
+use pumphouse_config::Config;
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Depth, PublishError, ReceiveError, ReceiveRequest,
     SettleError, SettleFailure, Settlement, Sink, Source,
@@ -27,6 +29,8 @@ pub(super) struct StoreConnection {
     queues: Arc<dyn StoreQueues>,
     clock: Arc<dyn Clock>,
     last_depths: Arc<Mutex<Option<Measurement>>>,
+    /// For each tenant, the subscriptions that use the store in the active configuration.
+    users: Arc<parking_lot::Mutex<BTreeMap<String, BTreeSet<String>>>>,
 }
 
 struct Measurement {
@@ -36,7 +40,29 @@ struct Measurement {
 
 impl StoreConnection {
     pub(super) fn new(queues: Arc<dyn StoreQueues>, clock: Arc<dyn Clock>) -> Self {
-        Self { queues, clock, last_depths: Arc::default() }
+        Self { queues, clock, last_depths: Arc::default(), users: Arc::default() }
+    }
+
+    /// Notes which subscriptions use the store from now on.
+    pub(super) fn activate(&self, config: &Config) {
+        let mut users = self.users.lock();
+        users.clear();
+        for user in config.subscriptions.iter().filter(|it| it.uses_store_queue()) {
+            users.entry(user.tenant.clone()).or_default().insert(user.name.clone());
+        }
+    }
+
+    /// Whether the messages of `queue` count for the depth of `wanted`. Those that a renamed or
+    /// removed subscription has left count for its tenant's first one, so that alerts still see
+    /// them.
+    fn counts_for(&self, queue: &QueueName, wanted: &QueueName) -> bool {
+        let adopts = |users: &BTreeSet<String>| {
+            users.first() == Some(&wanted.subscription) && !users.contains(&queue.subscription)
+        };
+        queue.tenant == wanted.tenant
+            && (queue == wanted
+                || wanted.subscription.is_empty()
+                || self.users.lock().get(&wanted.tenant).is_some_and(adopts))
     }
 
     /// The depth of one queue, or of all of a tenant's if the subscription is empty. Concurrent
@@ -49,10 +75,8 @@ impl StoreConnection {
             *last = Some(Measurement { started_at, depths: self.queues.depths().await? });
         }
 
-        let own =
-            last.iter().flat_map(|last| &last.depths).filter(|QueueDepth { queue, .. }| {
-                queue == wanted || (wanted.subscription.is_empty() && queue.tenant == wanted.tenant)
-            });
+        let all = last.iter().flat_map(|last| &last.depths);
+        let own = all.filter(|it| self.counts_for(&it.queue, wanted));
         Ok(Depth {
             messages: Some(own.clone().map(|it| it.messages).sum()),
             oldest_age: own.map(|it| self.clock.wall().since(it.oldest)).max(),

@@ -200,7 +200,7 @@ impl Builder {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let connections = Connections::open(&config, &clock).await?;
         let store = open_store(&config, self.store).await?;
-        let connections = connections.with_store(&store);
+        let connections = connections.with_store(&store, &config);
         let last_known = Arc::new(LastKnownFile::load(&config.host.state));
         let tenant_data = Arc::new(TenantData::load(&config, &store, &last_known).await?);
         let store_servers = self.databases.as_ref().and_then(|it| it.store_servers());

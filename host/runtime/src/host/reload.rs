@@ -170,6 +170,7 @@ fn apply(
     changes.subscriptions.stopped.iter().for_each(|name| registry.remove(name));
     let old = registry.active();
     old.connections.release_unused(&new.connections);
+    new.connections.activate(&new.config);
     log_grant_changes(&changes.handlers, &old.config, &new.config);
     cancel_revoked_last_calls(&changes.handlers, &old, &new.config);
     registry.set_active(new);

@@ -48,6 +48,11 @@ fn dead_letters_in_the_store_stay_reachable_after_a_rename_and_a_new_destination
     poison(&env, &host, &[reject_until_redriven(&done())]);
     assert_eq!(host.stop(), 0);
 
+    env.configure(&work("").replace("subscriptions.work", "subscriptions.renamed"));
+    let host = env.start();
+    host.wait_for_metric("pumphouse_dead_letter_depth", &[("subscription", "renamed")], 1);
+    assert_eq!(host.stop(), 0);
+
     env.configure(&work(DEAD_LETTER).replace("subscriptions.work", "subscriptions.renamed"));
     let _host = env.start();
     assert_eq!(summary(&env)["total"], 1);
