@@ -274,10 +274,21 @@ fn content_type_in_headers(message: &Message) -> Option<String> {
     headers.find_map(|(_, value)| value.as_str()).map(str::to_owned)
 }
 
-/// The headers that have the names of the rejection metadata. `pumphouse publish` refuses them.
+/// The headers that would make a message pass for a dead letter. `pumphouse publish` refuses them.
 #[must_use]
-pub fn reserved_names(headers: &Headers) -> Vec<&str> {
+pub fn forged_metadata(headers: &Headers) -> Vec<&str> {
+    if !is_dead_letter(headers) {
+        return Vec::new();
+    }
     headers.iter().map(|(name, _)| name).filter(|name| names::RESERVED.contains(name)).collect()
+}
+
+/// The headers of a dead letter's original, as its handler saw them.
+#[must_use]
+pub fn original_headers(dead_letter: &Headers) -> Headers {
+    let mut headers = without_rejection(dead_letter);
+    remove_redrive_headers(&mut headers, &names::HISTORY);
+    headers
 }
 
 /// Where and when a message is rejected.

@@ -3,7 +3,8 @@
 //! A mark's scope contains the name of its subscription. Marks can't be moved to another scope,
 //! because the shared store has only their hashes, and other hosts may still write to the old one.
 //! So a scope keeps the subscription's *first name*, and a record next to the marks says which
-//! subscription uses that scope now.
+//! subscription uses that scope now. The states of several handlers have such scopes too, whose
+//! records are those of the handler `TENANT/*`.
 
 use crate::store::StoreResult;
 

@@ -53,8 +53,8 @@ pub struct DestinationInfo {
     pub subscriptions: Vec<String>,
     /// Whether these subscriptions belong to different tenants.
     pub has_several_tenants: bool,
-    /// Whether no subscription sends to it now. It is then read and shown only while the index
-    /// lists dead letters in it.
+    /// Whether no subscription sends to it now. It is then read and shown only while it has dead
+    /// letters.
     pub is_unused: bool,
     /// Whether its broker can count its messages.
     pub reports_depth: bool,

@@ -5,10 +5,12 @@
 //! destination in a *pass*. A dead letter is *missing* if the index has it, but a pass didn't find
 //! it.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::error::Error;
 use std::sync::Arc;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
 use pumphouse_contract::message_memory::MessageMemory;
@@ -19,6 +21,9 @@ use pumphouse_store::tokens::Tokens;
 
 use crate::catalog::{Catalog, DestinationInfo};
 use crate::overflow::Overflow;
+
+/// The brokers' counts, by destination.
+pub(crate) type Depths = HashMap<String, Option<u64>>;
 
 /// How many destinations one job reads at a time.
 pub(crate) const MAX_CONCURRENT_DESTINATIONS: usize = 16;
@@ -96,11 +101,12 @@ impl Context {
     }
 
     /// The destinations that may have dead letters that match the filter. `with_matches` names the
-    /// destinations for which the index already lists a match.
+    /// destinations for which the index already lists a match. `depths` must cover the unused ones.
     pub(crate) fn destinations_for(
         &self,
         filter: &Filter,
         with_matches: &HashSet<String>,
+        depths: &Depths,
     ) -> Vec<DestinationInfo> {
         // In two cases, no destination outside `with_matches` can match. A filter for missing dead
         // letters selects only from the index. And a group (dead letters with the same cause) never
@@ -115,14 +121,27 @@ impl Context {
 
         let mut destinations = self.destinations_with_former(with_matches);
         destinations.retain(|destination| {
-            let may_have_more = !is_located && !destination.is_unused;
-            with_matches.contains(&destination.name)
-                || (may_have_more && destination.subscriptions.iter().any(may_match))
+            // The subscriptions that filled an unused destination may have had any name.
+            let may_have_more = match destination.is_unused {
+                true => depths.get(&destination.name).is_some_and(|depth| *depth > Some(0)),
+                false => destination.subscriptions.iter().any(may_match),
+            };
+            with_matches.contains(&destination.name) || (!is_located && may_have_more)
         });
         if let Some(owner) = &filter.owner {
             destinations.retain(|destination| owner.destinations.contains(&destination.name));
         }
         destinations
+    }
+
+    /// Asks for the depths of the destinations to which no subscription sends.
+    pub(crate) async fn unused_depths(&self) -> Depths {
+        let unused = self.catalog.destinations().into_iter().filter(|it| it.is_unused);
+        let requests = unused.map(|DestinationInfo { name, .. }| async move {
+            let depth = self.catalog.depth(&name).await;
+            (name, depth)
+        });
+        FuturesUnordered::from_iter(requests).collect().await
     }
 
     /// The configured destinations, followed by those in `names` that were renamed or removed.

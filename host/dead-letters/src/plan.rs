@@ -30,10 +30,7 @@ impl<'a> Plan<'a> {
         }
 
         let mut matches = Matches { configured: context.destination_names(), ..Matches::default() };
-        if *filter == Filter::default() {
-            let counts = context.index.counts().await?.into_iter().map(|it| it.destination);
-            matches.destinations = counts.filter(|it| matches.configured.contains(it)).collect();
-        } else {
+        if *filter != Filter::default() {
             context.for_each_entry(None, |entry| matches.add(filter, entry)).await?;
         }
         let has_found_all =
@@ -49,7 +46,8 @@ impl<'a> Plan<'a> {
             return Err(error.into());
         }
 
-        let mut destinations = context.destinations_for(filter, &matches.destinations);
+        let depths = context.unused_depths().await;
+        let mut destinations = context.destinations_for(filter, &matches.destinations, &depths);
         if has_found_all {
             destinations.retain(|destination| matches.destinations.contains(&destination.name));
         }

@@ -15,7 +15,7 @@ use pumphouse_store::dead_letters::{
 };
 use tokio::time::sleep;
 
-use crate::context::{Context, NO_ROOM};
+use crate::context::{Context, Depths, NO_ROOM};
 use crate::owner::OwnerCheck;
 
 /// How long a summary waits for the brokers.
@@ -23,9 +23,6 @@ const DEPTH_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long the index may lag behind a destination, because the host records a dead letter after
 /// the broker's confirmation.
 const RECORD_DELAY: Duration = Duration::from_millis(200);
-
-/// The brokers' counts, by destination.
-type Depths = HashMap<String, Option<u64>>;
 
 /// Groups and counts the dead letters that match. If a broker counts more than the index, the index
 /// may only be lagging, so it is read once more after a short delay.
@@ -100,7 +97,7 @@ async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Su
         let with_missing = counts.values().filter(|count| count.missing > 0);
         with_matches.extend(with_missing.map(|count| count.name.clone()));
     }
-    let destinations = context.destinations_for(filter, &with_matches);
+    let destinations = context.destinations_for(filter, &with_matches, depths);
     let destinations = destinations.iter().filter_map(|it| counts.remove(&it.name)).collect();
     Ok(Summary { total, groups, destinations })
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use pumphouse_contract::copy::reserved_names;
+use pumphouse_contract::copy::forged_metadata;
 use pumphouse_contract::ports::{
     BoxFuture, Depth, PublishError, QueuedMessage, Queues, Sink, Source,
 };
@@ -152,7 +152,7 @@ impl Queues for EmbeddedQueues {
     ) -> BoxFuture<'a, Result<String, PublishError>> {
         Box::pin(async move {
             let refused = |text: String| PublishError::Refused(queue.to_owned(), text);
-            let names = reserved_names(&message.headers).join(", ");
+            let names = forged_metadata(&message.headers).join(", ");
             if !names.is_empty() {
                 return Err(refused(format!("headers of dead letters are reserved: {names}")));
             }

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{ErrorKind, Provision};
-use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::ports::{BoxFuture, Depth, HeaderTypes, PublishError, Sink};
 use pumphouse_contract::{Outgoing, TextError};
 use redis::cmd;
 
@@ -67,6 +67,10 @@ impl Sink for StreamSink {
 
     fn system(&self) -> &'static str {
         CAPABILITIES.system
+    }
+
+    fn header_types(&self) -> HeaderTypes {
+        HeaderTypes::Bytes
     }
 
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {

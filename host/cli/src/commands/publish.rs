@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail};
 use bytes::Bytes;
 use pumphouse_admin::{JsonMessage, MessageId, Published};
 use pumphouse_config::{Config, Endpoint, SourceConfig};
-use pumphouse_contract::copy::reserved_names;
+use pumphouse_contract::copy::forged_metadata;
 use pumphouse_contract::{Message, is_content_type, text};
 use pumphouse_runtime::Connections;
 
@@ -78,7 +78,7 @@ fn with_options(mut message: Message, arguments: &Publish) -> Result<Message> {
 
     let own = message.headers.iter().map(|(name, value)| (name.to_owned(), value.clone()));
     let headers = own.chain(added.into_iter().map(|(name, value)| (name, value.into()))).collect();
-    let reserved = reserved_names(&headers);
+    let reserved = forged_metadata(&headers);
     if !reserved.is_empty() {
         bail!("these header names are reserved for dead letters: {}", reserved.join(", "));
     }
@@ -116,10 +116,16 @@ fn input(arguments: &Publish) -> Result<Box<dyn Iterator<Item = Result<Message>>
     Ok(Box::new(std::iter::once(Ok(with_body(body)))))
 }
 
-/// The lines that aren't blank, without `\n` or `\r\n`.
+/// The lines that aren't blank, without `\n` or `\r\n`. Text has no zero bytes, but UTF-16 without
+/// its byte order mark does, and would otherwise pass as UTF-8.
 pub(super) fn lines(input: impl BufRead) -> impl Iterator<Item = io::Result<String>> {
+    let refuse_zero = |line: String| match line.contains('\0') {
+        true => Err(io::Error::other("it has a zero byte, so it isn't text; save it as UTF-8")),
+        false => Ok(line),
+    };
     text::decode(input)
         .lines()
+        .map(move |line| line.and_then(refuse_zero))
         .filter(|line| !line.as_ref().is_ok_and(|it| it.trim_ascii().is_empty()))
 }
 
@@ -208,5 +214,6 @@ mod tests {
         let input = &b"a\r\n\r\nb\r\n\n \t\n c\rd "[..];
         let bodies: Vec<_> = lines(input).map(Result::unwrap).collect();
         assert_eq!(bodies, ["a", "b", " c\rd "]);
+        assert!(lines(&b"a\0\n\0"[..]).all(|line| line.is_err()));
     }
 }

@@ -10,7 +10,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use pumphouse_admin::{JsonMessage, MessageList};
 use pumphouse_config::format_size;
-use pumphouse_contract::copy::{count_in_copy, is_dead_letter, names};
+use pumphouse_contract::copy::{count_in_copy, is_dead_letter, names, original_headers};
 use pumphouse_contract::lambda::{LambdaMetadata, LambdaTrigger};
 use pumphouse_contract::{Count, Message, Timestamp};
 use pumphouse_embedded::{Limits, message_size};
@@ -74,8 +74,7 @@ impl SavedMessage {
             self.source = headers.text(names::ORIGINAL_TOPIC).unwrap_or(&self.source).to_owned();
             self.count = Count(count_in_copy(headers).0.saturating_sub(1));
             self.lambda_metadata = None; // it describes the dead letter
-            headers
-                .retain(|name| !names::RESERVED.contains(&name) && !names::HISTORY.contains(&name));
+            *headers = original_headers(headers);
         }
 
         self

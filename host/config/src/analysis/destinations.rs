@@ -38,12 +38,17 @@ impl Config {
         let address_of =
             |endpoint: &Endpoint| addresses.resolve_on_own_connection(endpoint).to_string();
         let mut all = BTreeMap::new();
+        // The store keeps what it got before a subscription had a `dead_letter`, or was removed. So
+        // it is listed for every tenant.
+        let store_of = |tenant: &str| {
+            let reader = store_queue::reader(tenant);
+            (address_of(&reader.endpoint), RejectionDestination::new(reader))
+        };
+        all.extend(self.tenants.keys().map(|tenant| store_of(tenant)));
+
         for subscription in &self.subscriptions {
-            // The store keeps what it got before the subscription had a `dead_letter`, so it is
-            // listed for every subscription.
-            let reader = store_queue::reader(&subscription.tenant);
-            let in_store = all.entry(address_of(&reader.endpoint));
-            let in_store = in_store.or_insert_with(|| RejectionDestination::new(reader));
+            let (address, empty) = store_of(&subscription.tenant);
+            let in_store = all.entry(address).or_insert(empty);
             in_store.subscriptions.insert(subscription.name.clone(), subscription.tenant.clone());
             if subscription.uses_store_queue() {
                 in_store

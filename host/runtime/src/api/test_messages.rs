@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use pumphouse_admin::{Published, TestMessageError, TestMessages};
 use pumphouse_config::Subscription;
 use pumphouse_contract::Outgoing;
-use pumphouse_contract::copy::names;
+use pumphouse_contract::copy::{forged_metadata, names};
 use pumphouse_contract::host_headers;
 use pumphouse_contract::ports::{BoxFuture, PublishError};
 use pumphouse_contract::settings::DeduplicationKey;
@@ -79,11 +79,12 @@ impl TestMessages for TestPublisher {
                 .filter(|subscription| tenant.is_none_or(|tenant| tenant == subscription.tenant))
                 .ok_or_else(|| TestMessageError::Unknown(name.to_owned()))?;
 
+            let forged = forged_metadata(&message.headers);
             let is_reserved = |name: &str| match tenant {
                 // A handler may pass the key on, and a later stage would then skip a real message.
                 Some(_) if name.eq_ignore_ascii_case(names::IDEMPOTENCY_KEY) => true,
                 Some(_) => host_headers::is_reserved(name),
-                None => names::RESERVED.contains(&name),
+                None => forged.contains(&name),
             };
             if let Some((name, _)) = message.headers.iter().find(|(name, _)| is_reserved(name)) {
                 return Err(TestMessageError::ReservedHeader(name.to_owned()));

@@ -61,6 +61,11 @@ fn describe(source: &SourceConfig, position: &Position) -> String {
         StartingPoint::Earliest => {
             format!("with the oldest message, because {} is new", name(source))
         }
+        // Only a running host reads the bookmark, which tells a lost group from a new one.
+        StartingPoint::Latest if source.group.is_some() => format!(
+            "after the existing messages, because {} is new (if it was lost, where a host last started it)",
+            name(source)
+        ),
         StartingPoint::Latest => {
             format!("after the existing messages, because {} is new", name(source))
         }

@@ -132,7 +132,7 @@ impl Starter {
             ready = self.wait_for_handlers() => ready?,
             () = self.prioritize_if_messages_wait() => {}
         }
-        let routing = self.state.stopping.run_until_cancelled(self.routing()).await?;
+        let routing = self.state.stopping.run_until_cancelled(self.routing()).await??;
         self.warn_if_uncounted(&endpoints);
 
         let Self { state, active, .. } = &self;
@@ -201,17 +201,24 @@ impl Starter {
         for handler in state.config.handlers() {
             let in_database = databases.get(handler).and_then(|database| database.scopes());
             let scopes = in_database.unwrap_or(&*factory.store.scopes);
-            let name = loop {
-                let find = first_name::find(scopes, &active.config, &state.config, handler);
-                match state.stopping.run_until_cancelled(find).await? {
-                    Ok(name) => break name,
-                    Err(error) => self.report(&error.to_string()),
-                }
-                self.sleep(OPEN_BACKOFF.base).await?;
-            };
-            names.insert(handler.clone(), name);
+            let find = || first_name::of_marks(scopes, &active.config, &state.config, handler);
+            names.insert(handler.clone(), self.wait_for_store(find).await?);
         }
         Some(names)
+    }
+
+    /// Repeats a request until it succeeds.
+    async fn wait_for_store<T, F>(&self, request: impl Fn() -> F) -> Option<T>
+    where
+        F: Future<Output = Result<T, StoreError>>,
+    {
+        loop {
+            match self.state.stopping.run_until_cancelled(request()).await? {
+                Ok(answer) => return Some(answer),
+                Err(error) => self.report(&error.to_string()),
+            }
+            self.sleep(OPEN_BACKOFF.base).await?;
+        }
     }
 
     fn report_database(&self, handler: &str, problem: impl Display) {
@@ -308,21 +315,31 @@ impl Starter {
         }
     }
 
-    async fn routing(&self) -> Routing {
-        let pumphouse_config::Subscription { name, tenant, unmatched, .. } = &self.state.config;
-        let scope: Arc<str> = format!("{tenant}/{name}").into();
+    async fn routing(&self) -> Option<Routing> {
+        let Self { state, factory, active } = self;
+        let pumphouse_config::Subscription { name, tenant, unmatched, bindings, .. } =
+            &state.config;
+        let find = || first_name::of_states(&*factory.store.scopes, &active.config, &state.config);
+        let first_name = if bindings.len() > 1 {
+            self.wait_for_store(find).await?
+        } else {
+            // With one handler, the subscription must be able to start without the store.
+            let found = timeout(STORE_TIMEOUT, find()).await.ok().and_then(Result::ok);
+            found.unwrap_or_else(|| name.clone())
+        };
+        let scope: Arc<str> = format!("{tenant}/{first_name}").into();
 
         // Ask the store only if this host hasn't itself seen a reload remove a handler. The store
         // may not show that removal yet, because the old pump may still be saving the handler's
         // states.
         let may_have_lost_binding =
             self.state.has_lost_binding() || self.store_has_removed_handler(&scope).await;
-        Routing {
+        Some(Routing {
             unmatched: *unmatched,
             states: Some(self.factory.store.binding_states.clone()),
             scope,
             may_have_lost_binding,
-        }
+        })
     }
 
     /// Whether the stored states show that the subscription used to have another handler. A

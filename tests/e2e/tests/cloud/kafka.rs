@@ -230,7 +230,10 @@ fn a_rehearsal_shows_a_misspelt_group_and_an_old_consumer() {
     );
     assert_has(
         &rehearse(&misspelt.replace("earliest", "latest")),
-        &["after the existing messages, because group odrers is new; 0 messages wait", &warning],
+        &[
+            "after the existing messages, because group odrers is new (if it was lost, where a host last started it); 0 messages wait",
+            &warning,
+        ],
     );
 
     for protocol in ["classic", "consumer"] {

@@ -224,7 +224,9 @@ impl File<'_> {
             DedupKey::None => {}
             DedupKey::Id => self.add("deduplicate.key = 'id'"),
             // The sender writes the name in lower case.
-            DedupKey::Header => self.add(format!("deduplicate.key = 'header:{}'", KEY_HEADER.to_uppercase())),
+            DedupKey::Header => {
+                self.add(format!("deduplicate.key = 'header:{}'", KEY_HEADER.to_uppercase()))
+            }
         }
         if features.has_short_ttl {
             self.add(format!("deduplicate.ttl = '{}s'", SHORT_TTL.as_secs()));

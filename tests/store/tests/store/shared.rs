@@ -331,7 +331,7 @@ async fn an_older_schema_is_refused() {
     execute(&url, "UPDATE pumphouse.migrations SET version = 13").await;
 
     let error = try_open(&url).await.err().unwrap().to_string();
-    assert!(error.contains("schema version 13") && error.contains("older"), "{error}");
+    assert!(error.contains("schema version 13") && error.contains("can't convert"), "{error}");
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use pumphouse_admin::JsonDeadLetter;
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::copy::{names, shorten};
+use pumphouse_contract::copy::{original_headers, shorten};
 use pumphouse_contract::names::short_digest;
 use pumphouse_contract::text::without_byte_order_mark;
 use pumphouse_store::dead_letters::{DestinationCount, Entry, Summary};
@@ -50,9 +50,14 @@ pub(super) fn hints(destination: &DestinationCount, was_read: bool) -> Vec<Strin
     let DestinationCount { name, is_configured, indexed, missing, depth } = destination;
     if !is_configured {
         let missing = count(*missing);
-        return vec![format!(
-            "note: the index has copies of {missing} from {name}, which this host's configuration doesn't name; ask a host that has it, or select them with --missing"
-        )];
+        return vec![match name.strip_prefix("store ") {
+            Some(tenant) => format!(
+                "note: the store keeps {missing} of the removed tenant {tenant}; to reach them, add `[tenants.{tenant}]` to the configuration, or delete them with `pumphouse tenants erase {tenant}`"
+            ),
+            None => format!(
+                "note: the index has copies of {missing} from {name}, which this host's configuration doesn't name; ask a host that has it, or select them with --missing"
+            ),
+        }];
     }
 
     let mut hints = Vec::new();
@@ -107,10 +112,10 @@ pub(super) fn letter(letter: JsonDeadLetter, format: Option<BodyFormat>) -> Resu
         ("ordering key", entry.ordering_key),
         ("content type", message.content_type),
     ];
-    let is_metadata = |name| names::RESERVED.contains(&name) || names::HISTORY.contains(&name);
-    let headers = message.headers.iter().filter(|(name, _)| !is_metadata(name));
-    let headers =
-        headers.map(|(name, value)| ("header", value.as_str().map(|it| format!("{name}: {it}"))));
+    let headers = original_headers(&message.headers);
+    let headers = headers
+        .iter()
+        .map(|(name, value)| ("header", value.as_str().map(|it| format!("{name}: {it}"))));
     let lines = fields.into_iter().chain(headers);
     let lines = lines.filter_map(|(name, text)| Some(format!("{name:<14}{}\n", Escaped(&text?))));
     Ok(format!("{}\n{}\n", lines.collect::<String>(), body(&message.body, format)))

@@ -10,11 +10,19 @@ use crate::support::common::work;
 pumphouse_e2e::tests! {
     c_12_the_store_keeps_rejected_messages_through_a_crash_and_the_loss_of_the_index,
     dead_letters_in_the_store_stay_reachable_after_a_rename_and_a_new_destination,
+    dead_letters_in_the_store_outlast_their_subscription_and_the_index,
+    a_senders_headers_survive_an_export_and_a_publish,
     c_12_only_discard_discards,
 }
 
 fn summary(env: &TestEnv) -> Value {
     get(&format!("{}/v1/dead-letters/summary", env.admin())).unwrap().json()
+}
+
+fn remove_index(env: &TestEnv) {
+    for suffix in ["", "-wal", "-shm"] {
+        let _ = std::fs::remove_file(env.path(&format!("state/dead-letters.db{suffix}")));
+    }
 }
 
 fn c_12_the_store_keeps_rejected_messages_through_a_crash_and_the_loss_of_the_index() {
@@ -25,9 +33,7 @@ fn c_12_the_store_keeps_rejected_messages_through_a_crash_and_the_loss_of_the_in
     let host = env.start();
     poison(&env, &host, &[reject_until_redriven(&done()), reject()]);
     host.kill();
-    for suffix in ["", "-wal", "-shm"] {
-        let _ = std::fs::remove_file(env.path(&format!("state/dead-letters.db{suffix}")));
-    }
+    remove_index(&env);
 
     let host = env.start();
     host.wait_for_metric("pumphouse_dead_letter_depth", &[("subscription", "work")], 2);
@@ -65,6 +71,42 @@ fn dead_letters_in_the_store_stay_reachable_after_a_rename_and_a_new_destination
         (&destinations[0]["name"], &destinations[1]),
         (&json!("embedded dead"), &json!(null))
     );
+}
+
+fn dead_letters_in_the_store_outlast_their_subscription_and_the_index() {
+    let env = TestEnv::new(&work(""));
+    let host = env.start();
+    poison(&env, &host, &[reject()]);
+    assert_eq!(host.stop(), 0);
+
+    let other = work("").replace("acme", "globex").replace("subscriptions.work", "subscriptions.b");
+    env.configure(&other);
+    let host = env.start();
+    let note = env.dead_letters(&[]).stderr;
+    assert!(note.contains("add `[tenants.acme]`"), "{note}");
+    assert_eq!(host.stop(), 0);
+
+    remove_index(&env);
+    env.configure(&format!("{other}\n[tenants.acme]"));
+    let _host = env.start();
+    let _ = env.dead_letters(&["discard", "--all", "--save", "saved.json", "--yes"]).ok();
+    let saved = std::fs::read_to_string(env.path("saved.json")).unwrap();
+    assert_eq!(serde_json::from_str::<Value>(&saved).unwrap()["body"], reject().to_string());
+    assert_eq!(summary(&env)["total"], 0);
+}
+
+fn a_senders_headers_survive_an_export_and_a_publish() {
+    let env = TestEnv::new(&work(""));
+    let host = env.start();
+    let headers = ["--header", "rejectedBy=Ann", "--header", "redriveCount=5"];
+    env.publish_all("work", &headers, &[reject()]);
+    host.wait_until(TIMEOUT, "the dead letter", || summary(&env)["total"] == 1);
+
+    let exported = env.dead_letters(&["export", "--all"]).ok().stdout;
+    std::fs::write(env.path("exported.json"), exported).unwrap();
+    let _ = env.command("pause", &["work"]).ok();
+    let _ = env.command("publish", &["work", "--message", "exported.json"]).ok();
+    assert_eq!(env.peek("work")[0]["headers"], json!({ "rejectedBy": "Ann", "redriveCount": "5" }));
 }
 
 fn c_12_only_discard_discards() {

@@ -24,12 +24,12 @@ setInterval(flush, 60_000);
 process.on("SIGTERM", flush);
 
 export async function handle(message) {
-  if (message.json() === "fail") {
+  if (message.text() === "fail") {
     redis.incr("attempts");
     return defer();
   }
   await redis.ping();
-  buffer.push(message.json());
+  buffer.push(message.text());
   return ack();
 }
 "#;

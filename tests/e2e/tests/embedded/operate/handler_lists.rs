@@ -8,6 +8,7 @@ use pumphouse_e2e::{Host, Signal, TIMEOUT, TestEnv, guests};
 
 pumphouse_e2e::tests! {
     c_20_a_changed_list_repeats_no_handler_that_is_done,
+    c_20_a_renamed_subscription_repeats_no_handler_that_is_done,
     a_handler_without_a_deployment_is_a_problem_for_the_others,
 }
 
@@ -101,6 +102,19 @@ fn c_20_a_changed_list_repeats_no_handler_that_is_done() {
     let host = env.start();
     assert_handled_once_by(&env, &host, &id, &["acme/billing"]);
     assert_eq!(host.stop(), 0);
+}
+
+fn c_20_a_renamed_subscription_repeats_no_handler_that_is_done() {
+    let env = TestEnv::new(&configuration(WITH_BROKEN));
+    let host = env.start();
+    let id = publish_half_done(&env, &host);
+    assert_eq!(host.stop(), 0);
+
+    env.configure(
+        &configuration(BILLING_ALONE).replace("subscriptions.orders", "subscriptions.new"),
+    );
+    let host = env.start();
+    assert_handled_once_by(&env, &host, &id, &["acme/billing"]);
 }
 
 fn a_handler_without_a_deployment_is_a_problem_for_the_others() {
