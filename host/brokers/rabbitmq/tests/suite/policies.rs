@@ -74,7 +74,7 @@ async fn a_created_queue_keeps_and_reports_what_an_unseen_policy_drops() {
 
     let (opened, dropped) = (host.try_source().await.unwrap(), format!("{}.dropped", setup.queue));
     assert_eq!(opened.info.native_queue.unwrap().name, dropped);
-    assert_eq!(opened.info.routes_rejections_to.unwrap(), format!("the queue {dropped}"));
+    assert_eq!(opened.info.routes_rejections_to, None, "nobody reads that queue");
     for warnings in [host.source_warnings().await, host.dead_letter_warnings().await] {
         assert_eq!(warnings, "[]");
     }
