@@ -13,7 +13,7 @@ use sha2::{Digest, Sha256};
 
 use crate::brokers::{Queue, Stored};
 use crate::config::original_name;
-use crate::features::DedupKey;
+use crate::features::{DedupKey, RetryLimit};
 use crate::journal::{Journal, Period};
 use crate::protocol::{Body, Call};
 use crate::run::Run;
@@ -264,11 +264,12 @@ impl Evidence {
 
     fn add_dead_letters(&mut self, run: &Run<'_>) {
         let mut queued = std::mem::take(&mut self.journal.exported);
-        if !run.features.uses_store_queue {
+        let is_native = matches!(run.features.retry_limit, RetryLimit::Native(_));
+        if is_native || !run.features.uses_store_queue {
             queued.extend(run.broker.read(Queue::DeadLetters));
-            if run.features.has_invalid_queue {
-                queued.extend(run.broker.read(Queue::Invalid));
-            }
+        }
+        if run.features.has_invalid_queue {
+            queued.extend(run.broker.read(Queue::Invalid));
         }
         let queued = queued.into_iter().map(|it| (it, false));
         let saved = std::mem::take(&mut self.journal.saved).into_iter().map(|it| (it, true));

@@ -61,10 +61,12 @@ pub(super) fn discard(run: &Run<'_>, random: &mut StdRng) {
     run.journal.lock().saved.extend(json_lines(&text).map(|message| to_stored(&message)));
 }
 
-/// Reads the dead letters that are left at the end of a run, from every destination.
+/// Reads the dead letters that are left in the store at the end of a run. The export may be
+/// incomplete for a broker's ordered queue, but the test reads those queues itself.
 pub(crate) fn export(run: &Run<'_>) -> Vec<Stored> {
-    let output = run.machines[0].command(&["dead-letters", "export", "--all"], "").ok();
-    json_lines(&output.stdout).map(|message| to_stored(&message)).collect()
+    let output = run_job(&run.machines[0], &["export", "--all"]);
+    let is_in_store = |message: &Value| message["source"].as_str().unwrap().starts_with("store ");
+    json_lines(&output.stdout).filter(is_in_store).map(|message| to_stored(&message)).collect()
 }
 
 fn run_redrive(run: &Run<'_>, machine: &Machine, arguments: &[&str]) {
