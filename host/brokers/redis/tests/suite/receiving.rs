@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use pumphouse_contract::Count;
-use pumphouse_contract::ports::{Action, SettleFailure};
+use pumphouse_contract::ports::{Action, HeaderTypes, SettleFailure};
+use pumphouse_contract::{Count, HeaderValue, Outgoing};
 use pumphouse_test_support::{
     ack, body, count, eventually, outgoing, reject, release, request, settle,
 };
@@ -16,6 +16,7 @@ against_both!(
     a_new_group_starts_where_the_configuration_says,
     an_acknowledged_entry_stays_for_other_groups_and_leaves_the_depth,
     a_removed_dead_letter_is_deleted,
+    a_stream_takes_binary_headers,
     the_abandoned_entries_of_an_earlier_consumer_are_taken_over,
     the_receipt_of_an_earlier_delivery_changes_nothing,
     a_waiting_receive_does_not_hold_up_a_settlement,
@@ -75,6 +76,18 @@ async fn a_removed_dead_letter_is_deleted(server: Server) {
     assert_eq!(sink.depth().await.unwrap().messages, Some(1));
     assert_eq!(Vec::from_iter(receive_now(&*reader).await.iter().map(body)), ["kept"]);
     assert_eq!(reader.lost(), 0);
+}
+
+async fn a_stream_takes_binary_headers(server: Server) {
+    let streams = Streams::new(&server.url()).await;
+    let source = streams.open_source().await;
+    let sink = streams.open_sink(streams.source.publisher.as_ref().unwrap()).await;
+    assert_eq!(sink.header_types(), HeaderTypes::Bytes);
+
+    let bytes = HeaderValue::Binary(vec![0xff, 0].into());
+    let headers = [("raw", bytes.clone())].into_iter().collect();
+    sink.publish(Outgoing { headers, ..outgoing("a") }).await.unwrap();
+    assert_eq!(receive_now(&*source).await[0].message.headers.get("raw"), Some(&bytes));
 }
 
 async fn the_abandoned_entries_of_an_earlier_consumer_are_taken_over(server: Server) {
