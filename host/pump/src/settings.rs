@@ -95,7 +95,8 @@ pub struct EffectGrants {
 pub struct Deduplicate {
     /// Where keys are locked, and handled messages are marked. Unused with `grants.database`.
     pub store: Arc<dyn KeyStore>,
-    /// `tenant/subscription/handler`, with the subscription's [first name](Self::first_name).
+    /// `tenant/subscription/handler`, with the subscription's
+    /// [first name](pumphouse_contract::scopes).
     pub scope: Arc<str>,
     /// What identifies duplicates.
     pub key: DeduplicationKey,
