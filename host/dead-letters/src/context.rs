@@ -9,7 +9,7 @@ use std::collections::{HashMap, HashSet};
 use std::error::Error;
 use std::sync::Arc;
 
-use futures_util::StreamExt;
+use futures_util::Stream;
 use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
@@ -134,14 +134,16 @@ impl Context {
         destinations
     }
 
-    /// Asks for the depths of the destinations to which no subscription sends.
-    pub(crate) async fn unused_depths(&self) -> Depths {
-        let unused = self.catalog.destinations().into_iter().filter(|it| it.is_unused);
-        let requests = unused.map(|DestinationInfo { name, .. }| async move {
+    /// Asks for these destinations' depths concurrently, so that a broker that hangs can't hold up
+    /// the others.
+    pub(crate) fn depths(
+        &self,
+        names: impl IntoIterator<Item = String>,
+    ) -> impl Stream<Item = (String, Option<u64>)> {
+        FuturesUnordered::from_iter(names.into_iter().map(|name| async move {
             let depth = self.catalog.depth(&name).await;
             (name, depth)
-        });
-        FuturesUnordered::from_iter(requests).collect().await
+        }))
     }
 
     /// The configured destinations, followed by those in `names` that were renamed or removed.

@@ -3,6 +3,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use futures_util::StreamExt;
 use pumphouse_store::dead_letters::{Entry, EntryState, Filter, Stored};
 
 use crate::catalog::DestinationInfo;
@@ -46,7 +47,8 @@ impl<'a> Plan<'a> {
             return Err(error.into());
         }
 
-        let depths = context.unused_depths().await;
+        let unused = context.catalog.destinations().into_iter().filter(|it| it.is_unused);
+        let depths = context.depths(unused.map(|it| it.name)).collect().await;
         let mut destinations = context.destinations_for(filter, &matches.destinations, &depths);
         if has_found_all {
             destinations.retain(|destination| matches.destinations.contains(&destination.name));

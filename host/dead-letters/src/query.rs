@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::future::try_join;
-use futures_util::stream::FuturesUnordered;
 use pumphouse_contract::ports::StoreError;
 use pumphouse_store::dead_letters::{
     DestinationCount, Entry, EntryCount, EntryState, Filter, MAX_GROUPS, Page, Query, Stored,
@@ -27,7 +26,8 @@ const RECORD_DELAY: Duration = Duration::from_millis(200);
 /// Groups and counts the dead letters that match. If a broker counts more than the index, the index
 /// may only be lagging, so it is read once more after a short delay.
 pub(crate) async fn summarize(context: &Context, filter: &Filter) -> Result<Summary, StoreError> {
-    let depths = read_depths(context).await;
+    let depths = context.depths(context.destination_names());
+    let depths: Depths = depths.take_until(sleep(DEPTH_TIMEOUT)).collect().await;
     let summary = count(context, filter, &depths).await?;
     if !summary.destinations.iter().any(DestinationCount::has_unknown) {
         return Ok(summary);
@@ -35,17 +35,6 @@ pub(crate) async fn summarize(context: &Context, filter: &Filter) -> Result<Summ
 
     sleep(RECORD_DELAY).await;
     count(context, filter, &depths).await
-}
-
-/// Asks for the depths of all destinations concurrently, so that a broker that hangs can't hold up
-/// the others. Omits those that don't answer in time.
-async fn read_depths(context: &Context) -> Depths {
-    let requests = context.destination_names().into_iter().map(|name| async move {
-        let depth = context.catalog.depth(&name).await;
-        (name, depth)
-    });
-    let answers = FuturesUnordered::from_iter(requests);
-    answers.take_until(sleep(DEPTH_TIMEOUT)).collect().await
 }
 
 async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Summary, StoreError> {

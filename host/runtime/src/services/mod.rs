@@ -12,9 +12,9 @@ use pumphouse_store::Store;
 
 use self::log_flush::LogFlush;
 use crate::handlers::{HandlerLoader, ManagedHandler};
+use crate::subscriptions::factory::PumpFactory;
 use crate::subscriptions::membership::Membership;
 use crate::subscriptions::registry::Registry;
-use crate::subscriptions::starter::PumpFactory;
 use crate::tenant_data::TenantData;
 use crate::timeline::HostTimeline;
 

@@ -4,11 +4,12 @@
 pub(crate) mod active;
 pub(crate) mod catalog;
 pub(crate) mod depths;
+pub(crate) mod factory;
 mod first_name;
 pub(crate) mod membership;
 pub(crate) mod pauses;
 pub(crate) mod registry;
 mod samples;
-pub(crate) mod starter;
+mod starter;
 pub(crate) mod subscription;
 pub(crate) mod validation;

@@ -2,37 +2,26 @@
 //! soon as its broker, its databases and its handlers are available. A *binding* is one handler of
 //! a subscription.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
-use pumphouse_broker_common::{OpenError, SinkConfig};
-use pumphouse_config::Binding;
+use pumphouse_broker_common::OpenError;
 use pumphouse_contract::findings::budget_unenforceable;
-use pumphouse_contract::ports::{Database, Handler, Observer, Sink, Tracer};
+use pumphouse_contract::ports::Database;
 use pumphouse_contract::store::StoreError;
-use pumphouse_contract::{Backoff, Clock, Jitter, SubscriptionInfo};
-use pumphouse_dead_letters::{IndexedDepths, IndexingSink};
-use pumphouse_pump::{
-    BindingSettings, CrashGuard, Deduplicate, EffectGrants, Routing, Settings, Sinks, Subscription,
-    Tail,
-};
+use pumphouse_contract::{Backoff, Jitter, SubscriptionInfo};
+use pumphouse_pump::Routing;
 use pumphouse_sandbox::LoadedHandler;
-use pumphouse_store::Store;
-use pumphouse_telemetry::{Metrics, Subscription as Labels};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
-use super::active::{ActiveConfig, RateOwner};
-use super::membership::Membership;
-use super::registry::Registry;
+use super::active::ActiveConfig;
+use super::factory::{Assembler, Databases, FirstNames, PumpFactory};
 use super::subscription::SubscriptionState;
 use super::{depths, first_name, validation};
-use crate::connections::databases::DatabasePools;
 use crate::connections::open::{OpenAttempt, try_open, with_broker_info};
-use crate::connections::{Endpoints, GrantedSinks, SharedSinks};
+use crate::connections::{Endpoints, SharedSinks};
 
 /// Delay between attempts to open a subscription that can't be opened yet.
 const OPEN_BACKOFF: Backoff =
@@ -48,37 +37,6 @@ const DEPTH_INTERVAL: Duration = Duration::from_secs(10);
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum duration of one check of a handler's database.
 const DATABASE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum time that a receive waits for messages. A stopping host waits for its last receive, so
-/// this must be shorter than the ten seconds after which `docker stop` kills the host.
-const RECEIVE_WAIT: Duration = Duration::from_secs(8);
-/// How much longer than its wait for messages a receive may take before the pump gives up on it.
-/// For example, a receive that waits 8 s for messages must answer within 13 s. This margin is
-/// shorter than every broker's own timeout, so the pump's timer fires first, and a request without
-/// an answer counts as a receive timeout.
-const RECEIVE_MARGIN: Duration = Duration::from_secs(5);
-
-/// Changes a subscription before its pump starts.
-pub(crate) type Customize = Arc<dyn Fn(&mut Subscription) + Send + Sync>;
-
-/// Starts pumps, and has the parts that all of them share. It outlasts a reload.
-pub(crate) struct PumpFactory {
-    pub(crate) registry: Arc<Registry>,
-    pub(crate) membership: Arc<Membership>,
-    pub(crate) store: Store,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) databases: DatabasePools,
-    pub(crate) metrics: Metrics,
-    pub(crate) tracer: Option<Arc<dyn Tracer>>,
-    pub(crate) indexed_depths: Arc<IndexedDepths>,
-    pub(crate) tail: Arc<Tail>,
-    pub(crate) customize: Option<Customize>,
-    /// Locked during the call for a *suspect*: a message that may have crashed the host before. So
-    /// only one suspect runs at a time (C-17).
-    pub(crate) suspect_lock: Arc<tokio::sync::Mutex<()>>,
-    /// The subscriptions for which the host has already warned that `max_deliveries` has no effect
-    /// (F-3).
-    pub(crate) warned_uncounted: Mutex<BTreeSet<String>>,
-}
 
 impl PumpFactory {
     /// Starts these subscriptions in the background. Each replaces the subscription with the same
@@ -107,12 +65,6 @@ struct Starter {
     active: Arc<ActiveConfig>,
 }
 
-/// The databases of the handlers that have one, by the handler's full name.
-type Databases = BTreeMap<String, Arc<dyn Database>>;
-
-/// With `deduplicate`: the subscription's [first name](first_name) for each handler.
-type FirstNames = BTreeMap<String, String>;
-
 // Methods that wait return `None` if the subscription is stopped meanwhile.
 impl Starter {
     async fn run(self, first_attempt: OpenAttempt) -> Option<()> {
@@ -135,11 +87,11 @@ impl Starter {
         let routing = self.state.stopping.run_until_cancelled(self.routing()).await??;
         self.warn_if_uncounted(&endpoints);
 
-        let Self { state, active, .. } = &self;
-        let PumpFactory { metrics, indexed_depths, .. } = &*self.factory;
-        depths::spawn(state, &endpoints, active, metrics, indexed_depths);
+        let Self { state, factory, active } = &self;
+        depths::spawn(state, &endpoints, active, &factory.metrics, &factory.indexed_depths);
 
-        let mut parts = self.assemble(endpoints, &databases, &first_names, routing)?;
+        let assembler = Assembler { state, factory, active, databases, first_names };
+        let mut parts = assembler.assemble(endpoints, routing)?;
         if let Some(customize) = &self.factory.customize {
             customize(&mut parts);
         }
@@ -320,12 +272,13 @@ impl Starter {
         let pumphouse_config::Subscription { name, tenant, unmatched, bindings, .. } =
             &state.config;
         let find = || first_name::of_states(&*factory.store.scopes, &active.config, &state.config);
-        let first_name = if bindings.len() > 1 {
-            self.wait_for_store(find).await?
+        let (first_name, deadline) = if bindings.len() > 1 {
+            (self.wait_for_store(find).await?, Instant::now() + STORE_TIMEOUT)
         } else {
             // With one handler, the subscription must be able to start without the store.
-            let found = timeout(STORE_TIMEOUT, find()).await.ok().and_then(Result::ok);
-            found.unwrap_or_else(|| name.clone())
+            let deadline = Instant::now() + STORE_TIMEOUT;
+            let found = timeout_at(deadline, find()).await.ok().and_then(Result::ok);
+            (found.unwrap_or_else(|| name.clone()), deadline)
         };
         let scope: Arc<str> = format!("{tenant}/{first_name}").into();
 
@@ -333,7 +286,7 @@ impl Starter {
         // may not show that removal yet, because the old pump may still be saving the handler's
         // states.
         let may_have_lost_binding =
-            self.state.has_lost_binding() || self.store_has_removed_handler(&scope).await;
+            self.state.has_lost_binding() || self.store_has_removed_handler(&scope, deadline).await;
         Some(Routing {
             unmatched: *unmatched,
             states: Some(self.factory.store.binding_states.clone()),
@@ -347,9 +300,9 @@ impl Starter {
     ///
     /// False if the store doesn't answer. The remaining handler may then get such a message twice,
     /// but a subscription that needs no store must be able to start without it.
-    async fn store_has_removed_handler(&self, scope: &str) -> bool {
+    async fn store_has_removed_handler(&self, scope: &str, deadline: Instant) -> bool {
         let request = self.factory.store.binding_states.handlers(scope);
-        let Ok(Ok(with_states)) = timeout(STORE_TIMEOUT, request).await else {
+        let Ok(Ok(with_states)) = timeout_at(deadline, request).await else {
             tracing::debug!(subscription = self.name(), "states of removed handlers not read");
             return false;
         };
@@ -388,139 +341,6 @@ impl Starter {
         if warned.insert(self.name().to_owned()) {
             tracing::warn!(subscription = self.name(), rule = "F-3", finding, "finding");
         }
-    }
-
-    /// Collects everything that the pump needs.
-    fn assemble(
-        &self,
-        endpoints: Endpoints,
-        databases: &Databases,
-        first_names: &FirstNames,
-        routing: Routing,
-    ) -> Option<Subscription> {
-        let Self { state, factory, active } = self;
-        let subscription = &state.config;
-        let pumphouse_config::Subscription { name, tenant, source, .. } = subscription;
-
-        let handler = &subscription.handler_name();
-        let (system, source) = (endpoints.source.capabilities().system, &source.endpoint.name);
-        let labels = Labels { name, tenant, handler, system, source };
-        let native_limit = endpoints.broker_info.native_limit.or(subscription.native_limit());
-        let observer = factory.metrics.subscription(labels, native_limit);
-
-        let mut bindings = Vec::new();
-        for (binding, sinks) in subscription.bindings.iter().zip(&endpoints.publishes_to) {
-            let labels = Labels { handler: &binding.handler, ..labels };
-            let observer = match subscription.single_handler() {
-                Some(_) => observer.clone(),
-                None => factory.metrics.binding(labels, native_limit),
-            };
-            bindings.push(self.assemble_binding(
-                binding,
-                sinks,
-                databases,
-                first_names,
-                observer,
-            )?);
-        }
-
-        let rate_owners =
-            [RateOwner::Subscription(name.clone()), RateOwner::Tenant(tenant.clone())];
-        let rate_limiters = rate_owners.iter().filter_map(|owner| active.rate_limiters.get(owner));
-        Some(Subscription {
-            name: name.as_str().into(),
-            source_name: subscription.source.endpoint.name.as_str().into(),
-            settings: self.settings(),
-            source: endpoints.source,
-            retention: state.retention.clone(),
-            bindings,
-            routing,
-            sinks: self.with_index(endpoints.sinks),
-            limits: active.limits.get(tenant).into_iter().cloned().collect(),
-            rate_limiters: rate_limiters.cloned().collect(),
-            on_hold: factory.store.cluster.is_some().then(|| factory.membership.on_hold(name)),
-            observer,
-            tracer: factory.tracer.clone(),
-            message_memory: active.connections.message_memory().clone(),
-            tail: factory.tail.clone(),
-            clock: factory.clock.clone(),
-        })
-    }
-
-    fn assemble_binding(
-        &self,
-        Binding { handler, condition, .. }: &Binding,
-        destinations: &GrantedSinks,
-        databases: &Databases,
-        first_names: &FirstNames,
-        observer: Arc<dyn Observer>,
-    ) -> Option<BindingSettings> {
-        let Self { state, factory, active } = self;
-        let config = active.config.handlers.get(handler)?;
-        // The scope separates this binding's rows in the store, such as its records of handled
-        // messages, from those of other bindings.
-        let scope = |name: &str| format!("{}/{name}/{handler}", state.config.tenant).into();
-
-        Some(BindingSettings {
-            handler: active.handlers.get(handler)?.loaded.clone() as Arc<dyn Handler>,
-            condition: condition.clone(),
-            deadline: config.limits.deadline,
-            grants: EffectGrants {
-                destinations: destinations.clone(),
-                database: databases.get(handler).cloned(),
-                max_connections: config.grants.database.as_ref().map(|it| it.max_connections),
-            },
-            deduplicate: first_names.get(handler).and_then(|name| self.deduplicate(scope(name))),
-            crash_guard: Some(CrashGuard {
-                store: factory.store.keys.clone(),
-                scope: scope(self.name()),
-                suspect_lock: factory.suspect_lock.clone(),
-            }),
-            limit: active.limits.get(handler).cloned(),
-            observer,
-        })
-    }
-
-    /// Makes the destinations record rejected messages in the index of dead letters.
-    fn with_index(&self, sinks: Sinks) -> Sinks {
-        let wrap = |(sink, config): (Arc<dyn Sink>, &SinkConfig)| -> Arc<dyn Sink> {
-            let Some(name) = self.active.destination_name(&config.endpoint) else { return sink };
-            let index = self.factory.store.dead_letters.clone();
-            Arc::new(IndexingSink { sink, destination: name.clone(), index })
-        };
-
-        let pumphouse_config::Subscription { dead_letter, invalid_message, .. } =
-            &self.state.config;
-        Sinks {
-            dead_letter: sinks.dead_letter.zip(dead_letter.as_ref()).map(wrap),
-            invalid_message: sinks.invalid_message.zip(invalid_message.as_ref()).map(wrap),
-        }
-    }
-
-    fn settings(&self) -> Settings {
-        let subscription = &self.state.config;
-        Settings {
-            concurrency: subscription.concurrency,
-            batch: subscription.batch,
-            policy: subscription.policy.clone(),
-            reads_dead_letters: subscription.reads_dead_letters,
-            lease: subscription.lease(&self.active.config.handlers),
-            // A stopping pump waits for its open receive request, and then needs time for the
-            // messages that the request returns. So the request gets at most half of the shutdown
-            // timeout.
-            receive_wait: RECEIVE_WAIT.min(self.factory.registry.shutdown_timeout / 2),
-            receive_margin: RECEIVE_MARGIN,
-        }
-    }
-
-    fn deduplicate(&self, scope: Arc<str>) -> Option<Deduplicate> {
-        let settings = self.state.config.deduplicate.as_ref()?;
-        Some(Deduplicate {
-            store: self.factory.store.keys.clone(),
-            scope,
-            key: settings.key.clone(),
-            ttl: settings.ttl,
-        })
     }
 
     async fn open(&self) -> Result<Endpoints, OpenError> {
