@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pumphouse_contract::copy::{SHORT_DESCRIPTION, shorten};
 use pumphouse_contract::host_headers::is_redriven;
-use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
+use pumphouse_contract::ports::{BoxFuture, Depth, HeaderTypes, PublishError, Sink};
 use pumphouse_contract::{Headers, Message, Outgoing, TextError, text_error};
 
 use crate::backend::Backend;
@@ -125,6 +125,10 @@ impl Sink for QueueSink {
 
     fn system(&self) -> &'static str {
         crate::source::CAPABILITIES.system
+    }
+
+    fn header_types(&self) -> HeaderTypes {
+        HeaderTypes::Bytes
     }
 
     fn check(&self, outgoing: &Outgoing) -> Result<(), TextError> {
