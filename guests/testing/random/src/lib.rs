@@ -32,8 +32,8 @@ use wit_bindgen as _;
 
 use bindings::pumphouse::requests::client;
 use protocol::{
-    Body, Call, FIRST_BROKEN_VERSION, Failure, PERMANENT, TEMPORARY, Until, VERSION_MARKER,
-    setting_of,
+    Body, Call, FIRST_BROKEN_VERSION, Failure, KEY_HEADER, PERMANENT, TEMPORARY, Until,
+    VERSION_MARKER, setting_of,
 };
 
 pumphouse_sdk::batch_handler!(handle_batch);
@@ -106,7 +106,8 @@ fn write_and_publish(Order { message, body, call, text }: &Order<'_>) -> Result<
     }
 
     if env::var("PUBLISHES").is_ok() {
-        let event = OutgoingMessage::new(text.clone());
+        let key = message.header(KEY_HEADER).unwrap_or_default();
+        let event = OutgoingMessage::new(text.clone()).header(KEY_HEADER, key);
         publish("events", if call.batch_size > 1 { event.caused_by(message) } else { event })?;
     }
     Ok(())

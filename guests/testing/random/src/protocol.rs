@@ -9,6 +9,9 @@ pub(crate) const VERSION_MARKER: &str = "random-version-0000";
 /// This version and all later ones trap in every call.
 pub(crate) const FIRST_BROKEN_VERSION: u32 = 9_000;
 
+/// The sender's header with a message's deduplication key. The handler forwards it.
+pub(crate) const KEY_HEADER: &str = "event-id";
+
 /// The descriptions of rejections. The test's operator selects dead letters by them.
 pub(crate) const TEMPORARY: &str = "temporary error";
 pub(crate) const PERMANENT: &str = "permanent error";

@@ -26,6 +26,8 @@ pub(crate) struct Revision {
     /// limits.
     pub(crate) number: u64,
     pub(crate) renames: usize,
+    /// Whether the subscription of the orders has another name. That lasts for only one step.
+    pub(crate) has_renamed_orders: bool,
     pub(crate) has_temporary_tenant: bool,
 }
 
@@ -186,7 +188,8 @@ impl File<'_> {
     fn add_orders(&mut self) {
         let features = &self.plan.features;
         let names = Vec::from_iter(features.handlers.iter().map(|it| self.revision.name_of(it)));
-        self.add(format!("[subscriptions.orders]\nhandlers = {names:?}"));
+        let name = if self.revision.has_renamed_orders { "purchases" } else { "orders" };
+        self.add(format!("[subscriptions.{name}]\nhandlers = {names:?}"));
         self.add(self.broker.source(Queue::Orders));
         if features.has_defaults {
             return;

@@ -15,7 +15,7 @@ use crate::brokers::{Queue, Stored};
 use crate::config::original_name;
 use crate::features::{DedupKey, RetryLimit};
 use crate::journal::{Journal, Period};
-use crate::protocol::{Body, Call};
+use crate::protocol::{Body, Call, KEY_HEADER};
 use crate::run::Run;
 use crate::sender::Message;
 
@@ -80,6 +80,8 @@ pub(crate) struct History {
 pub(crate) struct Event {
     pub(crate) call: Call,
     pub(crate) identity: String,
+    /// The value of [`KEY_HEADER`].
+    pub(crate) key: Option<String>,
 }
 
 #[derive(Debug, Clone)]
@@ -90,6 +92,8 @@ pub(crate) struct DeadLetter {
     pub(crate) rejected_at: Option<Timestamp>,
     /// Whether it is in a file of `discard --save`, instead of its queue.
     pub(crate) is_saved: bool,
+    /// The value of [`KEY_HEADER`].
+    pub(crate) key: Option<String>,
 }
 
 #[derive(Debug)]
@@ -278,7 +282,8 @@ impl Evidence {
             let Body { number, .. } = serde_json::from_str(&body).unwrap();
             let error = headers.get("rejectionMessage").cloned();
             let rejected_at = headers.get("rejectionTimestamp").map(|time| time.parse().unwrap());
-            let dead_letter = DeadLetter { number, error, rejected_at, is_saved };
+            let key = headers.get(KEY_HEADER).cloned();
+            let dead_letter = DeadLetter { number, error, rejected_at, is_saved, key };
 
             let handlers = match headers.get("rejectedBy") {
                 Some(binding) => &[original_name(binding)],
@@ -294,7 +299,8 @@ impl Evidence {
         for Stored { body, mut headers } in run.broker.read(Queue::Events) {
             let call: Call = serde_json::from_str(&body).unwrap();
             let identity = headers.remove("idempotency-key").expect("an identity");
-            self.history_mut(call.number, &call.handler).events.push(Event { call, identity });
+            let key = headers.remove(KEY_HEADER);
+            self.history_mut(call.number, &call.handler).events.push(Event { call, identity, key });
         }
     }
 

@@ -15,6 +15,8 @@ const HANDLERS: [&str; 3] = ["billing", "shipping", "statistics"];
 /// A `deduplicate.ttl` so short that the host's records of handled messages (marks) expire during a
 /// run.
 pub(crate) const SHORT_TTL: Duration = Duration::from_secs(4);
+/// The retention of the queues that the test creates on SQS.
+pub(crate) const RETENTION_SECONDS: i64 = 3_600;
 /// How long a long poll can stay open. For this long, a broker may give messages to a host that is
 /// already gone.
 pub(crate) const LONG_POLL_SECONDS: i64 = 25;
@@ -207,6 +209,11 @@ impl Features {
 
     pub(crate) fn is_on(&self, broker: &str) -> bool {
         self.broker.name == broker
+    }
+
+    /// Whether the hosts create the consumer groups, with `start = "latest"`. Only on Redis.
+    pub(crate) fn starts_at_latest(&self) -> bool {
+        self.is_on("redis") && !self.has_existing_queues
     }
 
     pub(crate) fn has_database(&self) -> bool {

@@ -13,7 +13,9 @@ use sha2::{Digest, Sha256};
 use crate::brokers::BrokerKind;
 use crate::features::Features;
 use crate::journal::Effect;
-use crate::steps::{CHECK_HEALTH, COMMANDS, FAULTS, REHEARSE, RESTART_HOSTS, Step};
+use crate::steps::{
+    CHECK_HEALTH, COMMANDS, EXTRAS, FAULTS, REHEARSE, RENAME_SUBSCRIPTION, RESTART_HOSTS, Step,
+};
 
 const MIN_ROUNDS: usize = 6;
 const MAX_MESSAGES_OF_A_ROUND: usize = 1_000;
@@ -104,6 +106,12 @@ impl Plan {
             has_existing_queues,
             ..features
         };
+
+        if random.random_bool(0.3) {
+            rounds.insert(random.random_range(1..=rounds.len()), vec![&RENAME_SUBSCRIPTION]);
+        }
+        let extras = EXTRAS.iter().filter(|it| (it.applies)(&features) && random.random_bool(0.6));
+        rounds.splice(0..0, extras.map(|step| vec![step]));
         Self { seed, messages, rounds, features }
     }
 

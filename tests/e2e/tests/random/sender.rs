@@ -10,9 +10,9 @@ use crate::brokers::{Broker, Queue};
 use crate::common::one_of;
 use crate::features::{DedupKey, RetryLimit};
 use crate::plan::Plan;
+pub(crate) use crate::protocol::KEY_HEADER;
 use crate::protocol::{Body, Failure, Until};
 
-pub(crate) const KEY_HEADER: &str = "event-id";
 pub(crate) const MAX_BATCH: usize = 10;
 
 const DUPLICATE_PROBABILITY: f64 = 0.12;

@@ -27,6 +27,7 @@ struct Redis {
     /// The test locks the server for each command. A crash holds the lock, so commands wait until
     /// the server is back.
     server: Mutex<Server>,
+    starts_at_latest: bool,
     main: Route,
     events: Route,
 }
@@ -47,7 +48,12 @@ fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
         fs::write(&url_file, format!("redis://{}", proxy.address())).unwrap();
         Route { proxy, url_file }
     });
-    Box::new(Redis { server: Mutex::new(server), main, events })
+    Box::new(Redis {
+        server: Mutex::new(server),
+        starts_at_latest: features.starts_at_latest(),
+        main,
+        events,
+    })
 }
 
 impl Broker for Redis {
@@ -64,8 +70,9 @@ impl Broker for Redis {
     }
 
     fn source(&self, queue: Queue) -> String {
-        let name = queue.name();
-        format!("source.redis = {{ stream = '{name}', group = 'work', start = 'earliest' }}")
+        let (name, start) =
+            (queue.name(), if self.starts_at_latest { "latest" } else { "earliest" });
+        format!("source.redis = {{ stream = '{name}', group = 'work', start = '{start}' }}")
     }
 
     fn destination(&self, queue: Queue) -> String {
@@ -113,6 +120,10 @@ impl Broker for Redis {
     fn repair(&self) {
         self.main.proxy.clear_rules();
         self.events.proxy.clear_rules();
+    }
+
+    fn lose_group(&self) {
+        self.server.lock().run(&["XGROUP", "DESTROY", Queue::Orders.name(), "work"]);
     }
 
     fn crash(&self, while_down: &mut dyn FnMut()) {

@@ -73,7 +73,12 @@ impl Server {
     /// The number of entries that a stream's first group hasn't acknowledged.
     pub(crate) fn unfinished(&self, stream: &str) -> u64 {
         let group = &self.run(&["XINFO", "GROUPS", stream])[0];
-        ["lag", "pending"].iter().map(|name| group[name].as_u64().expect("a number")).sum()
+        // The server may not know the lag of a group that was created in the middle of its stream.
+        let unread = group["lag"].as_u64().unwrap_or_else(|| {
+            let after = format!("({}", group["last-delivered-id"].as_str().expect("an id"));
+            self.run(&["XRANGE", stream, &after, "+"]).as_array().expect("entries").len() as u64
+        });
+        unread + group["pending"].as_u64().expect("a number")
     }
 
     /// The fields of each entry, as a JSON object.

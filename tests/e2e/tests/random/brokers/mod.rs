@@ -178,6 +178,11 @@ pub(crate) trait Broker: Sync {
         unreachable!("this broker's server is shared with other runs")
     }
 
+    /// Removes the consumer group of the orders.
+    fn lose_group(&self) {
+        unreachable!("the test removes no groups on this broker")
+    }
+
     /// Sets a memory alarm, calls `during_alarm`, and clears it.
     fn raise_alarm(&self, _during_alarm: &mut dyn FnMut()) {
         unreachable!("this broker has no alarms")

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, REFUSAL, Stored};
 use crate::common::block_on;
-use crate::features::{Features, RetryLimit};
+use crate::features::{Features, RETENTION_SECONDS, RetryLimit};
 use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
@@ -57,6 +57,9 @@ impl Sqs {
         let (name, mut attributes) = (self.name(queue), json!({}));
         if name.ends_with(".fifo") {
             attributes["FifoQueue"] = "true".into();
+        }
+        if queue == Queue::Orders {
+            attributes["MessageRetentionPeriod"] = RETENTION_SECONDS.to_string().into();
         }
         if let (Queue::Orders, RetryLimit::Native(limit)) = (queue, self.retry_limit) {
             let arn =
@@ -190,7 +193,7 @@ impl Broker for Sqs {
 
 fn to_entry(message: &Message) -> Value {
     let id = message.body.number.to_string();
-    let key = json!({ "DataType": "String", "StringValue": message.key.to_string() });
+    let key = json!({ "DataType": "Number", "StringValue": message.key.to_string() });
     let mut entry = json!({ "Id": id, "MessageBody": message.text(), "MessageAttributes": { KEY_HEADER: key } });
     if let Some(group) = &message.ordering_key {
         entry["MessageGroupId"] = group.as_str().into();
@@ -200,6 +203,9 @@ fn to_entry(message: &Message) -> Value {
 }
 
 fn to_stored(message: &Value) -> Stored {
+    if let Some(key) = message["messageAttributes"].get(KEY_HEADER) {
+        assert_eq!(key["DataType"], "Number", "a header has lost its type: {message}");
+    }
     let attributes = message["messageAttributes"].as_object().unwrap().iter();
     let headers = attributes
         .map(|(name, value)| (name.clone(), value["StringValue"].as_str().unwrap().to_owned()));

@@ -4,6 +4,7 @@
 use super::excuses::{Excuse, first_of};
 use super::{Checker, moment};
 use crate::evidence::History;
+use crate::features::RETENTION_SECONDS;
 use crate::journal::Period;
 use crate::protocol::Failure;
 
@@ -20,9 +21,9 @@ pub(super) fn check(checker: &mut Checker<'_>, history: &History) {
         // If a batch has failed, its answers don't count, and each message is called again
         // immediately (rule B-3).
         let is_repeat_after_batch = deferred.batch_size > 1 && next.count == deferred.count;
-        // If the handler deferred after `retry.window` had passed, the host rejected the message,
-        // so the next call is a redrive. `retries.rs` checks such rejections.
-        if is_repeat_after_batch || next.is_redriven {
+        // If the handler deferred after `retry.window` had passed, or for longer than the retention,
+        // the host rejected the message. `retries.rs` checks such rejections.
+        if is_repeat_after_batch || next.is_redriven || seconds >= RETENTION_SECONDS {
             continue;
         }
 

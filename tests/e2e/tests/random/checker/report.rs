@@ -119,7 +119,7 @@ fn describe_history(history: &History) -> Vec<String> {
     }
     lines.extend(history.calls.iter().take(MAX_CALLS).map(|call| describe_call(history, call)));
 
-    for DeadLetter { number, error, rejected_at, is_saved } in &history.dead_letters {
+    for DeadLetter { number, error, rejected_at, is_saved, .. } in &history.dead_letters {
         let time = rejected_at.map_or("later".to_owned(), |time| time.strftime(TIME).to_string());
         let place = if *is_saved { "discarded" } else { "a dead letter" };
         let error = error.as_deref().unwrap_or("the broker moved it");

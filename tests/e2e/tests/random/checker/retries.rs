@@ -9,7 +9,7 @@ use super::{CALL_SECONDS, Checker, NOTICE_SECONDS, SETTLE_SECONDS, delays, momen
 use crate::brokers::{Queue, REFUSAL};
 use crate::config::RETRY_WINDOW_SECONDS;
 use crate::evidence::{DeadLetter, History};
-use crate::features::{LONG_POLL_SECONDS, RetryLimit};
+use crate::features::{LONG_POLL_SECONDS, RETENTION_SECONDS, RetryLimit};
 use crate::journal::{Effect, Period};
 use crate::protocol::{Call, FIRST_BROKEN_VERSION, Failure};
 
@@ -255,7 +255,8 @@ fn nothing_is_rejected_early(
 
 fn rejects_immediately(checker: &Checker<'_>, call: &Call) -> bool {
     match call.failure {
-        None | Some(Failure::Defer | Failure::Delay { .. }) => false,
+        None | Some(Failure::Defer) => false,
+        Some(Failure::Delay { seconds }) => seconds >= RETENTION_SECONDS,
         Some(Failure::Reject) => true,
         Some(_) => checker.features.rejects_faults,
     }

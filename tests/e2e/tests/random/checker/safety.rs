@@ -20,6 +20,7 @@ pub(super) fn check(checker: &mut Checker<'_>) {
         }
         failed_calls_publish_nothing(checker, history);
         replies_stay_with_their_calls(checker, history);
+        headers_arrive_as_sent(checker, history);
         if checker.features.has_manual_transactions {
             only_own_commits_stay(checker, history);
         } else {
@@ -53,6 +54,17 @@ fn nothing_is_lost<'a>(checker: &mut Checker<'a>, history: &'a History) {
     let can_be_redriven = checker.applied(history).iter().any(|call| is_dead_letter(call.number));
     if needs_event && history.events.is_empty() && !can_be_redriven {
         checker.fail_call("a message is gone, but its event is missing", applied);
+    }
+}
+
+/// Checks the sender's header in dead letters, and in the events to which the handler forwards it.
+fn headers_arrive_as_sent(checker: &mut Checker<'_>, history: &History) {
+    let events = history.events.iter().map(|it| (it.call.number, &it.key));
+    let dead_letters = history.dead_letters.iter().map(|it| (it.number, &it.key));
+    for (number, key) in events.chain(dead_letters) {
+        if *key != Some(checker.evidence.messages[number].key.to_string()) {
+            checker.fail("a sender's header was lost or changed", number, &history.handler);
+        }
     }
 }
 

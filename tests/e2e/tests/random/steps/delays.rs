@@ -1,5 +1,5 @@
-//! A step of the random test: the operator restarts the hosts in turn, while messages of the main
-//! subscription (orders) wait for a long delay. `checker/delays.rs` checks that the delays survive.
+//! Steps of the random test in which messages of the main subscription (orders) ask for a long
+//! delay.
 
 use jiff::Timestamp;
 use rand::rngs::StdRng;
@@ -7,7 +7,8 @@ use rand::rngs::StdRng;
 use super::faults::{call_fields, stop_host};
 use super::wait_until_working;
 use crate::brokers::Queue;
-use crate::common::{RECOVERY_TIMEOUT, happens_within};
+use crate::common::{RECOVERY_TIMEOUT, happens_within, one_of};
+use crate::features::RETENTION_SECONDS;
 use crate::journal::{Period, Restart};
 use crate::protocol::{Failure, Until};
 use crate::run::Run;
@@ -19,6 +20,7 @@ const ORDERS: usize = 40;
 /// the delay ends before the last restart, and the run checks less.
 const RESTART_SECONDS: i64 = 4;
 
+/// Restarts the hosts in turn. `checker/delays.rs` checks that the delays survive.
 pub(super) fn restart_hosts(run: &Run<'_>, _: &mut StdRng) {
     // The first host restarts twice, so it must also preserve delays that it has taken over from
     // another host.
@@ -37,6 +39,14 @@ pub(super) fn restart_hosts(run: &Run<'_>, _: &mut StdRng) {
     // round could excuse a lost delay.
     let _sender = run.sender.lock();
     run.wait_for_depth(Queue::Orders, 0);
+}
+
+/// Sends orders that ask for a delay that the source's retention wouldn't outlast. They must become
+/// dead letters, or the source never gets empty.
+pub(super) fn outlast_retention(run: &Run<'_>, random: &mut StdRng) {
+    let handler = one_of(random, run.features.handlers);
+    let deferral = (Failure::Delay { seconds: RETENTION_SECONDS }, Until::Redrive);
+    run.sender.lock().send_alike(&*run.broker, 3, Some((handler, deferral)));
 }
 
 /// Sends orders that ask for this delay, and waits until their first calls have ended.

@@ -7,6 +7,7 @@ use pumphouse_e2e::Signal;
 use rand::RngExt;
 use rand::rngs::StdRng;
 
+use super::wait_until_working;
 use crate::brokers::Queue;
 use crate::common::{block_on, happens_within, one_of, sleep_ms};
 use crate::features::DedupKey;
@@ -129,6 +130,28 @@ pub(super) fn broker_outage(run: &Run<'_>, random: &mut StdRng) {
 pub(super) fn crash_broker(run: &Run<'_>, random: &mut StdRng) {
     busy_machine(run, random);
     run.broker.crash(&mut || sleep_ms(random.random_range(0..2_000)));
+}
+
+/// Removes the orders' consumer group while the hosts are stopped, and orders keep coming. A lost
+/// group repeats what came after the last start. So the hosts restart first, with nothing left to
+/// do, and the run needs no excuse for repeats.
+pub(super) fn lose_group(run: &Run<'_>, _: &mut StdRng) {
+    let sender = run.sender.lock();
+    run.wait_for_depth(Queue::Orders, 0);
+    for machine in &run.machines {
+        stop_host(run, machine);
+        machine.start();
+    }
+    wait_until_working(run);
+    for machine in &run.machines {
+        stop_host(run, machine);
+    }
+    drop(sender);
+
+    run.broker.lose_group();
+    sleep_ms(1_000);
+    run.machines.iter().for_each(Machine::start);
+    wait_until_working(run);
 }
 
 pub(super) fn lose_answers(run: &Run<'_>, _: &mut StdRng) {

@@ -106,6 +106,17 @@ pub(crate) const RESTART_HOSTS: Step =
     Step::new("restart-hosts", 0, delays::restart_hosts, &[Interrupts])
         .only_if(|it| it.retry_limit != RetryLimit::Deliveries(1));
 
+/// Each of these is an additional round of some runs. It comes before the rounds with faults.
+pub(crate) const EXTRAS: &[Step] = &[
+    Step::new("lose-group", 0, faults::lose_group, &[Releases]).only_if(Features::starts_at_latest),
+    Step::new("outlast-retention", 0, delays::outlast_retention, &[])
+        .only_if(|it| it.is_on("sqs") && it.has_existing_queues),
+];
+
+/// An additional round of some runs.
+pub(crate) const RENAME_SUBSCRIPTION: Step =
+    Step::new("rename-subscription", 0, operating::rename_subscription, &[Releases]);
+
 /// Runs `pumphouse check --connect` in addition to the other steps of one round.
 pub(crate) const REHEARSE: Step = Step::new("rehearse", 0, operating::rehearse, &[]);
 

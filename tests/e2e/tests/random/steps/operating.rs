@@ -111,6 +111,17 @@ pub(super) fn rename(run: &Run<'_>, random: &mut StdRng) {
     wait_until_working(run);
 }
 
+/// Renames the subscription of the orders for a while. No excuse covers this, so its marks, its
+/// handlers' states and its dead letters must follow it.
+pub(super) fn rename_subscription(run: &Run<'_>, random: &mut StdRng) {
+    for has_renamed_orders in [true, false] {
+        run.revision.lock().has_renamed_orders = has_renamed_orders;
+        reload(run, random);
+        wait_until_working(run);
+        sleep_ms(1_500);
+    }
+}
+
 /// Adds a third tenant with a setting, removes it, and erases it.
 pub(super) fn erase_tenant(run: &Run<'_>, random: &mut StdRng) {
     let machine = run.any_machine(random);
