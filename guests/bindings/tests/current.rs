@@ -55,10 +55,20 @@ fn the_bindings_of_the_test_handlers_are_current() {
         check(&format!("{package}/src/bindings.rs"), &generate(&[wit], world, Opts::default()));
     }
 
-    let paths = ["../wit", "../wit/internal/google.wit", "testing/random/wit/world.wit"];
+    let paths = [
+        "../wit",
+        "../wit/internal/google.wit",
+        "../wit/internal/sql.wit",
+        "testing/random/wit/world.wit",
+    ];
     check("testing/random/src/google/bindings.rs", &generate(&paths, "google", Opts::default()));
     let background = generate(&paths, "background", Opts::default());
     check("testing/random/src/background/bindings.rs", &background);
+    let mut options = Opts::default();
+    let module =
+        WithOption::Path("pumphouse_sdk::wit::bindings::pumphouse::handler::sql".to_owned());
+    options.with.push(("pumphouse:handler/sql@1.0.0".to_owned(), module));
+    check("testing/random/src/session/bindings.rs", &generate(&paths, "sessions", options));
 
     let paths = ["../wit", "testing/settings/wit/world.wit"];
     check("testing/settings/src/bindings.rs", &generate(&paths, "settings", Opts::default()));

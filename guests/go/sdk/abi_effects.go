@@ -9,7 +9,7 @@ import (
 	"unsafe"
 )
 
-// This file calls the host's interfaces `publisher` and `sql`. As in abi.go, the types named abi… have the memory
+// This file calls the host's interfaces `publisher` and `session`. As in abi.go, the types named abi… have the memory
 // layout that the canonical ABI of WebAssembly components defines.
 
 // arguments holds the strings that we pass to one host function, so that the garbage collector doesn't free them.
@@ -100,16 +100,18 @@ type abiQueryError struct {
 	detail, hint, constraint abiOptionalText
 }
 
-// abiQueried has room for an abiQueryResult or an abiQueryError.
-type abiQueried struct {
-	failed  uint8
-	payload [7]uint64
+type abiReply struct {
+	results  abiList[abiQueryResult]
+	hasError uint8
+	error    abiQueryError
+	settings abiText
 }
 
-//go:wasmimport pumphouse:handler/sql@1.0.0 query
-func abiQuery(statement, statementLen uint32, parameters unsafe.Pointer, parameterCount uint32, to unsafe.Pointer)
+//go:wasmimport pumphouse:sql/session@1.0.0 run
+func abiRun(id, server, serverLen, database, databaseLen, options, optionsLen, settings, settingsLen, autocommit,
+	statement, statementLen uint32, parameters unsafe.Pointer, parameterCount uint32, isScript bool, to unsafe.Pointer)
 
-func query(statement string, parameters []RawParameter) (*RawResult, error) {
+func (c *RawConnection) query(statement string, parameters []RawParameter) (*RawResult, error) {
 	if err := checkOwner("run SQL"); err != nil {
 		return nil, err
 	}
@@ -125,15 +127,22 @@ func query(statement string, parameters []RawParameter) (*RawResult, error) {
 		}
 	}
 
-	text, queried := arguments.text(statement), new(abiQueried)
-	abiQuery(text.data, text.len, unsafe.Pointer(unsafe.SliceData(list)), uint32(len(list)), unsafe.Pointer(queried))
+	const byDefault = 0 // the case of `autocommit` in sql.wit
+	server, database, settings := arguments.text(c.Server), arguments.text(c.Database), arguments.text(c.settings)
+	text, reply := arguments.text(statement), new(abiReply)
+	abiRun(c.ID, server.data, server.len, database.data, database.len, 0, 0, settings.data, settings.len, byDefault,
+		text.data, text.len, unsafe.Pointer(unsafe.SliceData(list)), uint32(len(list)), true, unsafe.Pointer(reply))
 	defer runtime.KeepAlive(kept) // another goroutine may call release while the result is copied
 
-	payload := unsafe.Pointer(&queried.payload)
-	if queried.failed != 0 {
-		return nil, Errorf("%w", (*abiQueryError)(payload).error())
+	c.settings = reply.settings.string()
+	if reply.hasError != 0 {
+		return nil, Errorf("%w", reply.error.error())
 	}
-	return (*abiQueryResult)(payload).result(), nil
+	// Of several statements, the last one's result counts, as in pgx.
+	if results := reply.results.items(); len(results) > 0 {
+		return results[len(results)-1].result(), nil
+	}
+	return new(RawResult), nil
 }
 
 func (e *abiQueryError) error() *SQLError {
@@ -158,8 +167,5 @@ func (r *abiQueryResult) result() *RawResult {
 	return result
 }
 
-//go:wasmimport pumphouse:handler/sql@1.0.0 get-transaction-status
-func abiTransactionStatus() uint32
-
-//go:wasmimport pumphouse:handler/sql@1.0.0 report-commit
-func abiReportCommit()
+//go:wasmimport pumphouse:sql/session@1.0.0 status
+func abiConnectionStatus(id uint32) uint32

@@ -46,10 +46,8 @@ func publish(destination string, message OutgoingMessage) error {
 	return nil
 }
 
-func query(string, []RawParameter) (*RawResult, error) {
+func (*RawConnection) query(string, []RawParameter) (*RawResult, error) {
 	return nil, Errorf("tests have no database; give your code a *sql.DB of another driver")
 }
 
-func abiTransactionStatus() uint32 { return uint32(RawPerCall) }
-
-func abiReportCommit() {}
+func abiConnectionStatus(uint32) uint32 { return 1 }

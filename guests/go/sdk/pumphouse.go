@@ -192,9 +192,8 @@ const (
 	failed
 )
 
-// call runs the handler and turns a panic into an error. Then it waits for the handler's goroutines, and runs the
-// function from AfterCall. Errors from those two steps fail the call only if a message would be acknowledged. The
-// results are valid only if err is nil.
+// call runs the handler and turns a panic into an error. Then it waits for the handler's goroutines. An error from
+// those fails the call only if a message would be acknowledged. The results are valid only if err is nil.
 func call(messages []*Message) (results Results, err error) {
 	currentBatch = messages
 	defer func() {
@@ -203,9 +202,6 @@ func call(messages []*Message) (results Results, err error) {
 		}
 		hasAck := err == nil && slices.Contains(results, nil)
 		if failure := finishGoroutines(hasAck); hasAck {
-			err = failure
-		}
-		if failure := afterCall(); hasAck && err == nil {
 			err = failure
 		}
 		currentBatch = nil

@@ -30,7 +30,7 @@ func (e *SQLError) Error() string {
 // SQLState returns the code. Libraries look for this method, because other drivers have it.
 func (e *SQLError) SQLState() string { return e.Code }
 
-// RawParameter is a parameter of RawQuery.
+// RawParameter is a parameter of RawConnection.Query.
 type RawParameter struct {
 	// TypeOID is 0 if the server infers the type.
 	TypeOID uint32
@@ -44,7 +44,7 @@ type RawColumn struct {
 	TypeOID uint32
 }
 
-// RawResult is the result of RawQuery.
+// RawResult is the result of RawConnection.Query.
 type RawResult struct {
 	Columns []RawColumn
 	// Rows have one value for each column, which is nil for NULL.
@@ -57,9 +57,18 @@ type RawResult struct {
 
 const codeInvalidCharacter = "22021"
 
-// RawQuery runs a statement, with values in PostgreSQL's text format. It is for the package sqldriver; handlers use
-// database/sql.
-func RawQuery(statement string, parameters ...RawParameter) (*RawResult, error) {
+// RawConnection has its own transaction and settings, although a call has only one connection to the server. It is for
+// the package sqldriver; handlers use database/sql.
+type RawConnection struct {
+	// ID must be unique in the program.
+	ID uint32
+	// Server and Database are the names that the program has given, if any.
+	Server, Database string
+	settings         string
+}
+
+// Query runs any statement, including BEGIN and COMMIT. Values are in PostgreSQL's text format.
+func (c *RawConnection) Query(statement string, parameters ...RawParameter) (*RawResult, error) {
 	isValid := utf8.ValidString(statement)
 	for _, parameter := range parameters {
 		isValid = isValid && (parameter.Value == nil || utf8.ValidString(*parameter.Value))
@@ -68,31 +77,11 @@ func RawQuery(statement string, parameters ...RawParameter) (*RawResult, error) 
 		const message = "the statement or one of its strings isn't UTF-8; pass other bytes as []byte"
 		return nil, Errorf("%w", &SQLError{Code: codeInvalidCharacter, Message: message})
 	}
-	return query(statement, parameters)
+	return c.query(statement, parameters)
 }
 
-// RawStatus is the status of the transaction. RawPerCall means that the host wraps each call in one transaction. The
-// other values mean that the handler begins and commits transactions itself ("manual" transactions).
-type RawStatus uint32
-
-// The cases of `transaction-status` in handler.wit.
-const (
-	RawPerCall RawStatus = iota
-	RawIdle
-	RawOpen
-	RawFailed
-)
-
-// RawTransactionStatus returns the status after the last statement. It is for the package sqldriver.
-func RawTransactionStatus() RawStatus { return RawStatus(abiTransactionStatus()) }
-
-// RawReportCommit tells the host that the program believes it has committed a change, although the call's transaction
-// is still open. If the host then rolls the call back, it warns that changes were lost. It is for the package
-// sqldriver.
-func RawReportCommit() { abiReportCommit() }
-
-var afterCall = func() error { return nil }
-
-// AfterCall sets a function that runs whenever the handler has returned. Its error fails a call that would have
-// succeeded. It is for the package sqldriver.
-func AfterCall(function func() error) { afterCall = function }
+// IsInTransaction returns whether the connection has begun a transaction in this call, and hasn't ended it.
+func (c *RawConnection) IsInTransaction() bool {
+	const idle = 1 // the case of `transaction-status` in handler.wit
+	return abiConnectionStatus(c.ID) != idle
+}

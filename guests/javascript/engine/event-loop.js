@@ -32,7 +32,7 @@ export class Exit extends Error {}
 /** The open HTTP requests (see ../platform/web/http/exchange.js). The host aborts them when their call ends. */
 export const requests = new Set();
 /**
- * Other objects that must not outlive the call. `endCall` calls their `close`. The SQL session also has `failWaiting`
+ * Other objects that must not outlive the call. `endCall` calls their `close`. The SQL session also has `stopWaiting`
  * and `checkAck`.
  */
 export const openResources = new Set();
@@ -105,14 +105,14 @@ function onUncaught(error) {
 }
 
 /**
- * If nothing else can happen, SQL statements that wait for another client's transaction would wait forever. This makes
- * them fail with an explanation, and returns whether there were any.
+ * If nothing else can happen, SQL statements that wait for another client's transaction would wait forever. This runs
+ * one of them, and returns whether there was one.
  */
 const breakDeadlock = () =>
   watchers.size === 0 &&
   !hasOwnTimers() &&
   !sockets?.isReconnecting() &&
-  [...openResources].some((resource) => resource.failWaiting?.());
+  [...openResources].some((resource) => resource.stopWaiting?.());
 
 function waitForOnlyWatcher() {
   hasSkippedPoll = false;

@@ -61,8 +61,9 @@ function toPairs(headers) {
     const name = String(key).toWellFormed();
     const isList = Array.isArray(value);
     const text = isList ? JSON.stringify(value) : toText(value);
-    if (text === "[object Object]" || ArrayBuffer.isView(value))
-      throw new TypeError(`the header "${name}" must be text, a number or a list`);
+    const isNested = isList && value.some((item) => item !== null && typeof item === "object");
+    if (text === "[object Object]" || ArrayBuffer.isView(value) || isNested)
+      throw new TypeError(`the header "${name}" must be text, a number or a list of those`);
 
     if (isList) types.push([name, "String.Array"]);
     else if (typeof value === "bigint" || Number.isFinite(value)) types.push([name, "Number"]);

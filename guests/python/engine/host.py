@@ -3,7 +3,7 @@
 import logging
 
 from componentize_py_types import Err
-from wit_world.imports import batch_publisher, publisher, secrets, sql, store, subscription
+from wit_world.imports import batch_publisher, publisher, secrets, session, sql, store, subscription
 from wit_world.imports import logging as host_log
 
 import pumphouse
@@ -42,15 +42,12 @@ class Host:
     is_test = False
     #: Counts the calls, so that a database driver's connection notices when a new call has begun.
     call_number = 0
-    #: The call's state in `pumphouse.sql`, if it has run a statement.
-    savepoints = None
     #: The objects that the handler has got in this call, in their order: messages, or the records of a Lambda event.
     messages = ()
 
     secret = staticmethod(secrets.get)
     hold = staticmethod(subscription.hold)
     fetch = staticmethod(fetch)
-    report_commit = staticmethod(sql.report_commit)
 
     @property
     def is_in_call(self) -> bool:
@@ -102,22 +99,22 @@ class Host:
         except Err as error:
             return None, error.value
 
-    def transaction_status(self) -> str:
-        return sql.get_transaction_status().name
+    def run_sql(self, connection: tuple, autocommit: bool, text: str, parameters, is_script: bool):
+        mode = session.Autocommit.REQUESTED if autocommit else session.Autocommit.OFF
+        return session.run(
+            session.Connection(*connection, mode), text, [sql.Parameter(*it) for it in parameters], is_script
+        )
+
+    def connection_status(self, connection_id: int) -> str:
+        return session.status(connection_id).name
 
     def call(self, function, messages: list[pumphouse.Message]) -> list[pumphouse.Outcome]:
         self.call_number += 1
         self.messages = messages
         owners.enter_message(self.call_number)
         try:
-            outcomes = answer(function, messages)
-            # `savepoints.error` is set if the handler asked for an SQL rollback that was impossible. We raise it even
-            # if the handler has caught it, because an ack would commit the changes that it wanted to undo.
-            if self.savepoints and self.savepoints.error and has_ack(outcomes):
-                raise self.savepoints.error
-            return outcomes
+            return answer(function, messages)
         finally:
-            self.savepoints = None
             self.messages = ()
 
 

@@ -28,6 +28,7 @@ const WORLD_START: &str = "
         import pumphouse:batch/batch-handler@1.0.0;
         import pumphouse:aws/lambda@1.0.0;
         import pumphouse:google/events@1.0.0;
+        import pumphouse:sql/session@1.0.0;
         import pumphouse:requests/client@1.0.0;";
 
 const OPTIONAL_EXPORTS: [&str; 3] =

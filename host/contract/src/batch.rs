@@ -98,7 +98,8 @@ impl BatchReport {
     /// the first has the lines that the handler logged.
     #[must_use]
     pub fn split(self, messages: usize) -> Vec<CallReport> {
-        let Self { result, usage, waited, mut output, hold, was_aborted } = self;
+        let Self { result, usage, waited, mut output, hold, was_aborted, has_write_after_commit } =
+            self;
         let results = match result.and_then(|outcomes| check_length(outcomes, messages)) {
             Ok(outcomes) => outcomes.into_iter().map(Ok).collect(),
             Err(fault) => vec![Err(fault); messages],
@@ -107,7 +108,7 @@ impl BatchReport {
         let usage = share_of(usage, u32::try_from(messages).unwrap_or(u32::MAX).max(1));
         let report = |result| {
             let output = std::mem::take(&mut output);
-            CallReport { result, usage, waited, output, hold, was_aborted }
+            CallReport { result, usage, waited, output, hold, was_aborted, has_write_after_commit }
         };
         results.into_iter().map(report).collect()
     }

@@ -284,6 +284,8 @@ pub struct CallReport<T = Outcome> {
     /// same call may succeed later. In such a report, the fault is `Starved`, and
     /// `usage.memory_peak` is the memory that the call had reserved.
     pub was_aborted: bool,
+    /// Whether a server has accepted an HTTP write after the handler's own commit (T-9).
+    pub has_write_after_commit: bool,
 }
 
 impl CallReport {
@@ -297,6 +299,7 @@ impl CallReport {
             output: Vec::new(),
             hold: None,
             was_aborted: false,
+            has_write_after_commit: false,
         }
     }
 
@@ -314,8 +317,17 @@ impl<T> CallReport<T> {
         self,
         map: impl FnOnce(Result<T, Fault>) -> Result<U, Fault>,
     ) -> CallReport<U> {
-        let Self { result, usage, waited, output, hold, was_aborted } = self;
-        CallReport { result: map(result), usage, waited, output, hold, was_aborted }
+        let Self { result, usage, waited, output, hold, was_aborted, has_write_after_commit } =
+            self;
+        CallReport {
+            result: map(result),
+            usage,
+            waited,
+            output,
+            hold,
+            was_aborted,
+            has_write_after_commit,
+        }
     }
 }
 

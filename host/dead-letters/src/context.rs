@@ -14,10 +14,12 @@ use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
 use pumphouse_contract::message_memory::MessageMemory;
+use pumphouse_contract::ports::{UnsentKey, UnsentStore};
 use pumphouse_contract::store::{KeyStore, StoreError};
 use pumphouse_store::Store;
 use pumphouse_store::dead_letters::{DeadLetter, Entry, EntryState, Filter, Index, Owner};
 use pumphouse_store::tokens::Tokens;
+use pumphouse_store::unsent::QueuedUnsent;
 
 use crate::catalog::{Catalog, DestinationInfo};
 use crate::overflow::Overflow;
@@ -50,6 +52,7 @@ pub(crate) struct Context {
     /// Holds the locks that let only one job at a time read a destination.
     pub(crate) keys: Arc<dyn KeyStore>,
     pub(crate) tokens: Arc<dyn Tokens>,
+    unsent: QueuedUnsent,
     /// The memory budget for the notes that passes keep about each dead letter that they have seen.
     pub(crate) bookkeeping: MessageMemory,
 }
@@ -70,6 +73,7 @@ impl Context {
             clock,
             keys,
             tokens: store.tokens.clone(),
+            unsent: QueuedUnsent(store.queues.clone()),
             bookkeeping: MessageMemory::with_capacity(bookkeeping),
         }
     }
@@ -132,6 +136,13 @@ impl Context {
             destinations.retain(|destination| owner.destinations.contains(&destination.name));
         }
         destinations
+    }
+
+    /// Removes the messages that a dead letter's committed transaction couldn't publish.
+    pub(crate) async fn remove_unsent(&self, entry: &Entry) -> Result<(), StoreError> {
+        let (Some(handler), true) = (&entry.handler, entry.is_committed) else { return Ok(()) };
+        let Some(letter) = self.letter(&entry.id).await? else { return Ok(()) };
+        self.unsent.remove(&UnsentKey::new(handler, &entry.message_id, &letter.message.body)).await
     }
 
     /// Asks for these destinations' depths concurrently, so that a broker that hangs can't hold up

@@ -33,6 +33,7 @@ const PUBLISH_TIMEOUT: Duration = Duration::from_secs(30);
 /// The maximum length of an error or a name that a result quotes.
 const MAX_TEXT_BYTES: usize = 1024;
 const NOT_STARTED: &str = "the subscription has not started; `pumphouse status` says why";
+const COMMITTED: &str = "its transaction is committed, and would be repeated; use --via handler";
 const UNMATCHED: &str =
     "it matches the `when` of no handler; change the configuration, or use --with-body";
 const UNMATCHED_BY_NAMED: &str = "it matches the `when` of no handler in --to-handler";
@@ -93,6 +94,7 @@ impl<'a> Redriver<'a> {
         self.lock.confirm().await.map_err(Unresolved::failed)?;
         match self.options.via {
             Via::Handler => self.call_handlers(entry, pump, message, to).await,
+            Via::Source if is_committed && !self.options.force => Err(Failed(COMMITTED.into())),
             Via::Source => {
                 check_publishing(&target, pump, &message)?;
                 self.publish(&subscription, &target.source, message).await
@@ -184,8 +186,8 @@ impl<'a> Redriver<'a> {
         Ok(target)
     }
 
-    /// Looks for the message's mark in the handler's database, and refuses the redrive in two cases
-    /// (T-7):
+    /// Looks for the message's mark in the handler's database. Its unsent messages in the store count
+    /// as a mark too. Refuses the redrive in two cases (T-7):
     /// - There is a mark, and the operator gave `--with-body`. The mark makes the host skip the
     ///   call, so the new body would have no effect.
     /// - The handler's transaction is committed (`is_committed`), but there is no mark. The redrive
@@ -202,10 +204,10 @@ impl<'a> Redriver<'a> {
                 "its transaction is committed, so the handler won't be called; redrive it without --with-body"
             }
             Some(false) if is_committed && !self.options.force => {
-                "its transaction is committed and has no mark now, so a redrive would apply it twice; discard it, or add --force"
+                "its transaction is committed, but this host has neither its mark nor its unsent messages, so a redrive would apply it twice; use the host that rejected it, discard it, or add --force"
             }
             Some(_) => return Ok(()),
-            None => "the handler's database is busy or unavailable; try again",
+            None => "the store or the handler's database is busy or unavailable; try again",
         };
         Err(Unresolved::failed(why))
     }

@@ -9,13 +9,16 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use pumphouse_contract::batch::BatchSettings;
 use pumphouse_contract::copy::is_dead_letter;
 use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::names::tenant_of;
-use pumphouse_contract::ports::{Database, Handler, KeyStore, Observer, Sink, Source, Tracer};
+use pumphouse_contract::ports::{
+    Database, Handler, KeyStore, Observer, Sink, Source, Tracer, UnsentStore,
+};
 use pumphouse_contract::routing::{BindingStates, MessageCondition, Unmatched, all_handlers};
 pub use pumphouse_contract::settings::DeduplicationKey;
 use pumphouse_contract::{Clock, Destination, Destinations, LeaseBudget, Message, Policy, Reason};
@@ -55,6 +58,10 @@ pub struct Sinks {
     pub dead_letter: Option<Arc<dyn Sink>>,
     /// `invalid_message`.
     pub invalid_message: Option<Arc<dyn Sink>>,
+    /// Takes the place of `dead_letter` while `is_route_broken` is set.
+    pub fallback: Option<Arc<dyn Sink>>,
+    /// Whether the broker's own route for rejected messages has stopped leading to a queue.
+    pub is_route_broken: Arc<AtomicBool>,
 }
 
 impl Sinks {
@@ -66,13 +73,16 @@ impl Sinks {
 
     /// The destination of messages that are rejected for this reason. `None` if they are discarded.
     pub(crate) fn for_reason(&self, reason: Reason) -> Option<(Destination, &Arc<dyn Sink>)> {
+        let is_route_broken = self.is_route_broken.load(Ordering::Relaxed);
+        let fallback = if is_route_broken { self.fallback.as_ref() } else { None };
+        let dead_letter = self.dead_letter.as_ref().or(fallback);
         let configured = Destinations {
-            dead_letter: self.dead_letter.is_some(),
+            dead_letter: dead_letter.is_some(),
             invalid_message: self.invalid_message.is_some(),
         };
         let destination = configured.choose(reason)?;
         let sink = match destination {
-            Destination::DeadLetter => self.dead_letter.as_ref(),
+            Destination::DeadLetter => dead_letter,
             Destination::InvalidMessage => self.invalid_message.as_ref(),
         };
         Some((destination, sink?))
@@ -88,6 +98,10 @@ pub struct EffectGrants {
     pub database: Option<Arc<dyn Database>>,
     /// `grants.database.max_connections`. Each call needs a connection.
     pub max_connections: Option<usize>,
+    /// Whether a call is repeated even if that may repeat an HTTP write (T-9).
+    pub repeats_writes: bool,
+    /// Keeps the messages that a committed transaction can't publish (T-6).
+    pub unsent: Option<Arc<dyn UnsentStore>>,
 }
 
 /// The settings for deduplication (S-5).

@@ -71,7 +71,11 @@ impl TestSubscription {
                 Arc::new(NoObserver),
             )],
             routing: Routing::default(),
-            sinks: Sinks { dead_letter: sink(DEAD)?, invalid_message: sink(INVALID)? },
+            sinks: Sinks {
+                dead_letter: sink(DEAD)?,
+                invalid_message: sink(INVALID)?,
+                ..Sinks::default()
+            },
             limits: Vec::new(),
             rate_limiters: Vec::new(),
             on_hold: None,

@@ -12,30 +12,62 @@
 package sqldriver
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"net/url"
+	"regexp"
+	"strings"
+	"sync/atomic"
 
 	"orders/pumphouse"
 )
 
-func init() {
-	sql.Register("pumphouse", hostDriver{})
-	pumphouse.AfterCall(current.finish)
-}
+func init() { sql.Register("pumphouse", hostDriver{}) }
 
 type hostDriver struct{}
 
-func (hostDriver) Open(string) (driver.Conn, error) { return new(conn), nil }
+var (
+	lastID atomic.Uint32
+	// keyword matches the parts of an address such as "host=a dbname=b" that say where a connection leads.
+	keyword = regexp.MustCompile(`(?:^|\s)(host|port|dbname)\s*=\s*'?([^\s']*)`)
+)
 
-// conn is a connection as database/sql sees it. All conns share the call's one real connection, and its transaction.
+// Open ignores where the address leads, because `grants.database` decides that. But the host refuses connections that
+// are meant for different databases.
+func (hostDriver) Open(address string) (driver.Conn, error) {
+	parts := map[string]string{}
+	if parsed, err := url.Parse(address); err == nil && parsed.Host != "" {
+		parts["host"], parts["port"] = parsed.Hostname(), parsed.Port()
+		parts["dbname"] = strings.TrimPrefix(parsed.Path, "/")
+	} else {
+		for _, match := range keyword.FindAllStringSubmatch(address, -1) {
+			parts[match[1]] = match[2]
+		}
+	}
+
+	raw := pumphouse.RawConnection{ID: lastID.Add(1), Database: parts["dbname"]}
+	if parts["host"] != "" {
+		raw.Server = parts["host"] + ":" + cmp.Or(parts["port"], "5432")
+	}
+	return &conn{raw: raw}, nil
+}
+
+// conn is a connection as database/sql sees it.
 type conn struct {
-	// hasTx is set while a sql.Tx uses the connection. It stays set if the savepoint ends early, such as at the end of
-	// the call.
+	raw pumphouse.RawConnection
+	// hasTx is set while a sql.Tx uses the connection. It stays set if the transaction ends early, such as at the end
+	// of the call.
 	hasTx bool
 }
 
-func (c *conn) Close() error { return nil }
+func (c *conn) Close() error {
+	if !c.raw.IsInTransaction() {
+		return nil
+	}
+	return c.Rollback()
+}
 
 // Ping always succeeds, without asking the server. During a call, a ping is needless, because the host always has a
 // connection. Programs and GORM also ping in init. There a real ping would make deploys fail, because the host checks a
@@ -55,43 +87,44 @@ func (c *conn) Prepare(text string) (driver.Stmt, error) { return statement{c, t
 func (c *conn) Begin() (driver.Tx, error) { return c.BeginTx(context.Background(), driver.TxOptions{}) }
 
 func (c *conn) BeginTx(_ context.Context, options driver.TxOptions) (driver.Tx, error) {
-	if err := c.begin(options); err != nil {
+	text := "BEGIN"
+	// We needn't check the level, because the host refuses those that the server doesn't have.
+	if level := sql.IsolationLevel(options.Isolation); level != sql.LevelDefault {
+		text += " ISOLATION LEVEL " + level.String()
+	}
+	if options.ReadOnly {
+		text += " READ ONLY"
+	}
+
+	if _, err := c.run(text); err != nil {
 		return nil, err
 	}
 	c.hasTx = true
 	return c, nil
 }
 
-func (c *conn) begin(options driver.TxOptions) error {
-	if isManual() {
-		return manual.begin(c, options)
-	}
-
-	// We ignore options.ReadOnly. All connections share one transaction, so making it read-only would affect them all.
-	if level := sql.IsolationLevel(options.Isolation); level > sql.LevelReadCommitted {
-		return pumphouse.Errorf("a savepoint can't have the isolation level %v; use the default", level)
-	}
-	return current.begin(c)
-}
-
-func errAlreadyBegun() error {
-	return pumphouse.Errorf("the connection is already in a transaction; use SAVEPOINT to nest one")
-}
-
 func (c *conn) Commit() error {
 	defer func() { c.hasTx = false }()
-	if isManual() {
-		return manual.exec(c, "COMMIT")
+	result, err := c.run("COMMIT")
+	if err == nil && result.Command == "ROLLBACK" {
+		const message = "the transaction was rolled back, because one of its statements failed"
+		return pumphouse.Errorf("%w", &pumphouse.SQLError{Code: "25P02", Message: message})
 	}
-	return current.commit(c)
+	return err
 }
 
 func (c *conn) Rollback() error {
 	defer func() { c.hasTx = false }()
-	if isManual() {
-		return manual.exec(c, "ROLLBACK")
+	_, err := c.run("ROLLBACK")
+	return err
+}
+
+func (c *conn) run(text string, parameters ...pumphouse.RawParameter) (*pumphouse.RawResult, error) {
+	// A transaction ends with the call, but the program may keep its sql.Tx.
+	if c.hasTx && !c.raw.IsInTransaction() {
+		return nil, sql.ErrTxDone
 	}
-	return current.rollback(c)
+	return c.raw.Query(text, parameters...)
 }
 
 // statement has only the SQL text, because the host prepares statements itself.
@@ -128,12 +161,5 @@ func (s statement) run(values []driver.Value) (*pumphouse.RawResult, error) {
 			return nil, pumphouse.Errorf("can't convert parameter $%d: %w", at+1, err)
 		}
 	}
-
-	if isManual() {
-		return manual.run(s.conn, s.text, parameters)
-	}
-	if control := controlOf(s.text); control != nil {
-		return new(pumphouse.RawResult), control(s.conn)
-	}
-	return current.run(s.conn, s.text, parameters)
+	return s.conn.run(s.text, parameters...)
 }

@@ -37,8 +37,13 @@ func handle(message *pumphouse.Message) error {
 		checkTransactions()
 	case "open":
 		must(insert(must(db.Begin()), "undone"))
+	case "outside":
+		tx := must(db.Begin())
+		must(db.Exec("WITH new AS (INSERT INTO notes VALUES ('kept') RETURNING note) SELECT * FROM new"))
+		expect(tx.Rollback(), nil)
 	case "overlap":
 		tx := must(db.Begin())
+		must(insert(tx, "undone too"))
 		must(insert(db, "undone"))
 		_ = tx.Rollback()
 	case "stale":
@@ -48,8 +53,10 @@ func handle(message *pumphouse.Message) error {
 	case "manual":
 		checkManualTransactions()
 		return pumphouse.Errorf("on purpose")
-	case "error":
-		must(insert(db, "undone"))
+	case "error", "error again":
+		tx := must(db.Begin())
+		must(insert(tx, "undone"))
+		expect(tx.Commit(), nil)
 		_, err := db.Exec("SELECT 1 / 0")
 		return err
 	}

@@ -85,7 +85,7 @@ func checkManualTransactions() {
 	expect(level, "repeatable read")
 	must(insert(tx, "kept too"))
 	_, err = insert(db, "joined")
-	expect(strings.Contains(fmt.Sprint(err), "another SQL transaction is open"), true)
+	expect(strings.Contains(fmt.Sprint(err), "another connection has an open transaction"), true)
 	expect(tx.Commit(), nil)
 
 	tx = must(db.Begin())

@@ -4,12 +4,11 @@
 // were given. A statement goes through session.js to statement.js. parameters.js and types.js convert the values.
 import { isLoading, throwIfNoMessage } from "../../engine/owners.js";
 import EventEmitter from "../../platform/node/events.js";
+import { createConnection } from "./connection.js";
 import { defineMissing, warnMissing } from "./missing.js";
 import { toParameter } from "./parameters.js";
-import { splitScript } from "./script.js";
 import { currentSession } from "./session.js";
-import { readSettings } from "./settings.js";
-import { toResult } from "./statement.js";
+import { statusOf, toResult } from "./statement.js";
 import { TypeOverrides, arrayParser, builtins, getTypeParser, setParseInt8, setTypeParser } from "./types.js";
 
 export { DatabaseError } from "./statement.js";
@@ -65,16 +64,17 @@ function emitResults(query, error, results) {
 
 /** `resetClient(client, isConnected)` makes a pool's client like a new one, by forgetting its `SET` statements. */
 let resetClient;
+/** Returns what the host knows as a client's connection. A pool may also have clients of another class. */
+let connectionOf;
 
 export class Client extends EventEmitter {
   static Query = Query;
 
   #types;
-  #initialSettings;
-  #settings;
+  #connection;
   /** The text of each statement that has a name. */
   #named = new Map();
-  #connection;
+  #emitter;
   #drainTimer;
   #isConnected = false;
   /** Whether `end` was called. The name is pg's, because other packages' pools read this field. */
@@ -82,17 +82,17 @@ export class Client extends EventEmitter {
 
   static {
     resetClient = (client, isConnected) => {
-      client.#settings = new Map(client.#initialSettings);
+      client.#connection.settings = "";
       client.#isConnected = isConnected;
     };
+    connectionOf = (client) => (#connection in client ? client.#connection : undefined);
   }
 
   constructor(ownOptions) {
     super();
     const options = { ...defaults, ...copyOptions(ownOptions) };
     this.#types = new TypeOverrides(options.types ?? types);
-    this.#initialSettings = readSettings(options);
-    resetClient(this, false);
+    this.#connection = createConnection(options);
 
     if (options.idle_in_transaction_session_timeout)
       warnMissing("idle_in_transaction_session_timeout", "set `limits.deadline`");
@@ -101,7 +101,7 @@ export class Client extends EventEmitter {
 
   /** An emitter that never emits. Sequelize listens here for the server's version, and falls back to a query for it. */
   get connection() {
-    return (this.#connection ??= new EventEmitter());
+    return (this.#emitter ??= new EventEmitter());
   }
 
   connect(callback) {
@@ -141,10 +141,10 @@ export class Client extends EventEmitter {
 
     // As in pg, a prepared statement can't be a script.
     const isPrepared = values.length > 0 || query.name || query.rows || query.queryMode === "extended";
-    const statements = isPrepared ? [text] : splitScript(text);
     const convert = (result) => toResult(result, query.types ?? this.#types, query.rowMode);
     try {
-      const results = await currentSession().query(this, this.#settings, statements, Array.from(values, toParameter));
+      const parameters = Array.from(values, toParameter);
+      const results = await currentSession().query(this.#connection, text, parameters, !isPrepared);
       return results.length > 1 ? results.map(convert) : convert(results[0] ?? {});
     } finally {
       if (this.listenerCount("drain") > 0) this.#scheduleDrain();
@@ -167,7 +167,7 @@ export class Client extends EventEmitter {
 
   end(callback) {
     this._ending = true;
-    const ended = currentSession().disconnect(this);
+    const ended = currentSession().disconnect(this.#connection);
     return promiseOrCallback(
       ended.then(() => void this.emit("end")),
       callback,
@@ -175,7 +175,7 @@ export class Client extends EventEmitter {
   }
 
   getTransactionStatus() {
-    return currentSession().statusOf(this);
+    return statusOf(this.#connection);
   }
 
   getTypeParser(oid, format) {
@@ -295,7 +295,7 @@ export class Pool extends EventEmitter {
 
   async #acquire() {
     if (this.ending) throw new Error(POOL_HAS_ENDED);
-    const at = this.#idle.findLastIndex((client) => !client._ending && !currentSession().isBusy(client));
+    const at = this.#idle.findLastIndex((client) => !client._ending && !currentSession().isBusy(connectionOf(client)));
     const client = at < 0 ? this.#createClient() : this.#idle.splice(at, 1)[0];
     this.#acquired.set(client, currentSession());
     await this.#prepare(client);
@@ -307,7 +307,7 @@ export class Pool extends EventEmitter {
       this.emit("release", error, client);
       if (error || this.ending || client._ending) return this.#remove(client);
       this.#acquired.delete(client);
-      currentSession().disconnect(client);
+      currentSession().disconnect(connectionOf(client));
       this.#idle.push(client);
     };
     this.emit("acquire", client);
@@ -345,7 +345,7 @@ export class Pool extends EventEmitter {
     // Wait for the clients' hooks first, because earlier statements may still be queued behind them.
     const preparations = idle.map((client) => this.#preparations.get(client));
     await Promise.allSettled(preparations.map((found) => found?.session === currentSession() && found.hooks));
-    await Promise.all(idle.map((client) => currentSession().disconnect(client)));
+    await Promise.all(idle.map((client) => currentSession().disconnect(connectionOf(client))));
     for (const client of idle) if (!client._ending) this.#remove(client);
 
     // Wait only for the clients that were acquired in this call. One from an earlier call may never be released.

@@ -1,5 +1,5 @@
-// Runs one statement in the host, and gives its result or error the form that the package pg has.
-import host from "pumphouse:handler/sql@1.0.0";
+// Runs statements in the host, and gives their results or error the form that the package pg has.
+import host from "pumphouse:sql/session@1.0.0";
 
 import { defineMissing } from "./missing.js";
 
@@ -32,27 +32,25 @@ defineMissing(
   "use pg_attribute",
 );
 
-export function createError({ code, message, detail, hint, constraint }) {
+function createError({ code, message, detail, hint, constraint }) {
   const fields = { code, detail: detail ?? undefined, hint: hint ?? undefined, constraint: constraint ?? undefined };
   return Object.assign(new DatabaseError(message), fields);
 }
 
+const STATUS_LETTERS = { idle: "I", open: "T", failed: "E" };
+
 /**
- * Returns "per-call" if the host wraps the call in one transaction. With manual transactions, it returns "idle", "open"
- * or "failed".
+ * Returns the status as PostgreSQL's protocol does: "I" (idle), "T" (in a transaction) or "E" (in a failed
+ * transaction).
  */
-export const transactionStatus = () => host.getTransactionStatus();
+export const statusOf = (connection) => STATUS_LETTERS[host.status(connection.id)];
 
-/** Tells the host that the program believes it has committed. If the host then rolls the call back, it warns. */
-export const reportCommit = () => host.reportCommit();
-
-/** Runs a statement, and returns the host's result. It blocks until the server has answered. */
-export function execute(text, parameters = []) {
-  try {
-    return host.query(text.toWellFormed(), parameters);
-  } catch (error) {
-    throw error.payload?.code === undefined ? error : createError(error.payload);
-  }
+/** Returns the host's result for each statement. It blocks until the server has answered. */
+export function execute(connection, text, parameters, isScript) {
+  const { results, error, settings } = host.run(connection, text.toWellFormed(), parameters, isScript);
+  connection.settings = settings;
+  if (error) throw createError(error);
+  return results;
 }
 
 export function toResult({ columns = [], rows = [], command, rowCount }, types, rowMode) {

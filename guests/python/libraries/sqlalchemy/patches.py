@@ -1,7 +1,10 @@
 """Changes that SQLAlchemy needs to use the drivers in ../psycopg."""
 
+import re
 from functools import cached_property
 from importlib.util import find_spec
+
+DEFAULT_ISOLATION = re.compile(r"default[_-]transaction[_-]isolation=((?:[^\s\\]|\\.)+)")
 
 
 def patch_default_driver(postgresql):
@@ -33,13 +36,12 @@ def patch_dialects(common):
 
         @classmethod
         def engine_created(cls, engine):
-            event.listen(engine.pool, "reset", keep_abandoned_changes)
+            event.listen(engine.pool, "reset", leave_abandoned_transaction)
 
         def initialize(self, connection):
             session = session_of(connection.connection.dbapi_connection)
-            self.default_isolation_level = session.options.get(
-                "default_transaction_isolation", "read committed"
-            ).upper()
+            level = DEFAULT_ISOLATION.search(session.options)
+            self.default_isolation_level = level[1].replace("\\", "").upper() if level else "READ COMMITTED"
             self._parameters = session.parameters
 
         def do_ping(self, dbapi_connection):
@@ -74,10 +76,11 @@ def session_of(dbapi_connection):
     return getattr(dbapi_connection, "pgconn", dbapi_connection)._session
 
 
-def keep_abandoned_changes(dbapi_connection, record, _state):
+def leave_abandoned_transaction(dbapi_connection, record, _state):
     """Keeps SQLAlchemy's pool from rolling back a connection that nobody has closed.
 
-    The pool does that when the garbage collector finds the connection. So chance would decide whether the changes last.
+    The pool does that when the garbage collector finds the connection. So chance would decide whether forgotten changes
+    vanish silently, or fail the call.
     """
     # `fairy_ref` is the pool's weak reference to the object that it lent out. It is dead if that was collected.
     if record is not None and record.fairy_ref is not None and record.fairy_ref() is None:

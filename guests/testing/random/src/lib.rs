@@ -13,6 +13,7 @@ mod background;
 mod bindings;
 mod google;
 mod protocol;
+mod session;
 mod socket;
 
 use std::env;
@@ -100,6 +101,12 @@ fn write_and_publish(Order { message, body, call, text }: &Order<'_>) -> Result<
             // This message forgets to commit. In a batch, the next message's commit would include
             // its changes, so we crash instead. The host then runs each message alone.
             assert_eq!(call.batch_size, 1, "on purpose");
+        }
+    } else if env::var("HAS_OWN_COMMITS").is_ok() {
+        session::write(body, text)?;
+        // The host must not retry this trap.
+        if let (Ok(url), Some(Failure::Trap)) = (env::var("CHARGES_AT"), call.failure) {
+            fetch(Request::post(url))?;
         }
     } else if env::var("HAS_DATABASE").is_ok() {
         write(body, text)?;

@@ -33,6 +33,12 @@ pub(crate) async fn find(
     let (offsets, has_commits) = found.unwrap_or_default();
 
     if !has_commits && let Some(saved) = bookmark.read().await? {
+        let (topic, group) = (&spec.topic, &spec.group);
+        tracing::warn!(
+            topic,
+            group,
+            "consumer group has no offsets; it continues where a host last started it"
+        );
         // Without its offsets, the group reads every partition from the beginning.
         return Ok(decode(&saved).unwrap_or_default());
     }

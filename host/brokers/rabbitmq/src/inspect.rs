@@ -67,6 +67,9 @@ pub(crate) async fn source(
             ..SinkSpec::to_queue(&name).into_endpoint(&config.endpoint.connection)
         },
     });
+    if target.is_missing {
+        info.retention = queue.ttl;
+    }
     if target.takes_rejections {
         info.routes_rejections_to = Some(to);
     }
@@ -163,6 +166,8 @@ struct Target {
     queue: Option<String>,
     /// False if rejected messages would be lost there, or nobody would look for them.
     takes_rejections: bool,
+    /// Whether it is certain that no queue gets the messages.
+    is_missing: bool,
     /// Says that the queue is unknown or missing, or has messages that nobody expects there.
     warning: Option<Warning>,
 }
@@ -173,11 +178,11 @@ async fn find_target(client: &Client, spec: &SourceSpec, queue: &Queue, route: &
         let warning = Warning::Unverified(format!(
             "queue {name}: RabbitMQ moves dead letters to {to}, and their number is unknown ({reason}); set `management_port` and route them to one queue, or name it in `native.dead_letter.queue`"
         ));
-        Target { queue: None, takes_rejections: true, warning: Some(warning) }
+        Target { queue: None, takes_rejections: true, is_missing: false, warning: Some(warning) }
     };
     let lost = |queue, problem| {
         let warning = setting(name, &format!("RabbitMQ moves dead letters to {to}, {problem}"));
-        Target { queue, takes_rejections: false, warning: Some(warning) }
+        Target { queue, takes_rejections: false, is_missing: true, warning: Some(warning) }
     };
 
     let found = match limit::moves_to(queue, spec) {
@@ -186,7 +191,12 @@ async fn find_target(client: &Client, spec: &SourceSpec, queue: &Queue, route: &
     };
     let target = match found.as_deref() {
         Ok([only]) if only == name => {
-            return Target { queue: None, takes_rejections: true, warning: None };
+            return Target {
+                queue: None,
+                takes_rejections: true,
+                is_missing: false,
+                warning: None,
+            };
         }
         Ok([only]) => only,
         Ok([]) => return lost(None, "which has no queue for them, so they can be lost; bind one"),
@@ -206,7 +216,7 @@ async fn find_target(client: &Client, spec: &SourceSpec, queue: &Queue, route: &
             "queue {target}: its number of dead letters is unknown ({text}); check that queue's nodes"
         ))),
     };
-    Target { queue, takes_rejections: !should_be_empty, warning }
+    Target { queue, takes_rejections: !should_be_empty, is_missing: false, warning }
 }
 
 /// Warns if RabbitMQ has moved dead letters on, to the queue that catches what it would drop.

@@ -281,7 +281,8 @@ pub(crate) enum TenantCommand {
     },
     /// Permanently erase a removed tenant's versions, settings, secrets, logs and indexed dead letters
     ///
-    /// First remove the tenant from the configuration of every host. Messages in queues stay.
+    /// First remove the tenant from the configuration of every host. This deletes the dead letters
+    /// that the store keeps for it. Messages in a broker's queues stay.
     Erase {
         /// The tenant's name
         tenant: String,

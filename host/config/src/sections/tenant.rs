@@ -237,6 +237,8 @@ pub struct DatabaseConfig {
     pub allow_store_server: bool,
     /// Whether the host or the handler begins and ends transactions.
     pub transactions: TransactionMode,
+    /// Whether the file says `transactions = "per_call"`, which accepts repeated writes (T-9).
+    pub repeats_writes: bool,
 }
 
 impl DatabaseConfig {
@@ -246,8 +248,14 @@ impl DatabaseConfig {
         let allow_store_server = table.optional("allow_store_server", boolean()).unwrap_or(false);
         let modes =
             one_of([("per_call", TransactionMode::PerCall), ("manual", TransactionMode::Manual)]);
-        let transactions = table.optional("transactions", modes).unwrap_or_default();
-        Some(Self { url: url?, max_connections, allow_store_server, transactions })
+        let written = table.optional("transactions", modes);
+        Some(Self {
+            url: url?,
+            max_connections,
+            allow_store_server,
+            transactions: written.unwrap_or_default(),
+            repeats_writes: written == Some(TransactionMode::PerCall),
+        })
     }
 }
 

@@ -18,6 +18,7 @@ mod handler;
 mod sink;
 mod source;
 mod tracer;
+mod unsent;
 
 pub use self::admin::*;
 pub use self::aws::*;
@@ -27,6 +28,7 @@ pub use self::handler::*;
 pub use self::sink::*;
 pub use self::source::*;
 pub use self::tracer::*;
+pub use self::unsent::*;
 pub use crate::activity::{Activity, Deliveries, UnreadQueue};
 pub use crate::capabilities::{Capabilities, Counter, Ordering};
 pub use crate::effective_limits::{

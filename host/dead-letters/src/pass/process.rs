@@ -109,6 +109,9 @@ impl Pass<'_> {
             // A discard, or a leftover: only the removal remains.
             _ => {
                 self.lock.confirm().await.map_err(Unresolved::failed)?;
+                if !self.job.request.dry_run {
+                    self.context.remove_unsent(entry).await.map_err(Unresolved::failed)?;
+                }
                 self.describe_removal(entry)
             }
         };

@@ -27,6 +27,7 @@ use pumphouse_store::Store;
 use pumphouse_store::dead_letters::{
     DeadLetters, Entry, Filter, Index, JobRequest, JobStatus, Operation,
 };
+use pumphouse_store::unsent::QueuedUnsent;
 use tempfile::TempDir;
 
 use crate::lock::ExpiringLocks;
@@ -37,6 +38,7 @@ pub(crate) struct Host {
     pub(crate) handler: TestHandler,
     pub(crate) index: Arc<dyn Index>,
     pub(crate) binding_states: Arc<dyn BindingStates>,
+    pub(crate) unsent: QueuedUnsent,
     /// The store's locks, which a test can make expire.
     pub(crate) state: Arc<ExpiringLocks>,
     /// Publishes to the destination, and records in the index.
@@ -81,7 +83,7 @@ impl Host {
                 scope: "acme/work".into(),
                 ..Routing::default()
             },
-            sinks: Sinks { dead_letter: Some(indexing_sink.clone()), invalid_message: None },
+            sinks: Sinks { dead_letter: Some(indexing_sink.clone()), ..Sinks::default() },
             limits: Vec::new(),
             rate_limiters: Vec::new(),
             on_hold: None,
@@ -115,6 +117,7 @@ impl Host {
             handler,
             index,
             binding_states: store.binding_states,
+            unsent: QueuedUnsent(store.queues),
             state,
             indexing_sink,
             clock,
@@ -132,6 +135,13 @@ impl Host {
     pub(crate) async fn reject_order(&self, order: &'static str, body: &str) {
         let mut letter = self.dead_letter(Some("k"), body);
         letter.headers.set("order", order);
+        self.indexing_sink.publish(letter).await.unwrap();
+    }
+
+    /// Like [`reject`](Self::reject), after a commit whose messages couldn't be published.
+    pub(crate) async fn reject_committed(&self, body: &str) {
+        let cause = RejectionCause::Committed("refused".into());
+        let letter = self.dead_letter_with("work/acme/work@0", None, body, &cause);
         self.indexing_sink.publish(letter).await.unwrap();
     }
 
@@ -190,6 +200,16 @@ impl Host {
     }
 
     fn dead_letter_of(&self, rejected_by: &str, key: Option<&str>, body: &str) -> Outgoing {
+        self.dead_letter_with(rejected_by, key, body, &RejectionCause::Handler("no".into()))
+    }
+
+    fn dead_letter_with(
+        &self,
+        rejected_by: &str,
+        key: Option<&str>,
+        body: &str,
+        cause: &RejectionCause,
+    ) -> Outgoing {
         let message = Message {
             id: body.to_owned(),
             ordering_key: key.map(str::to_owned),
@@ -198,8 +218,7 @@ impl Host {
         };
         let origin =
             RejectionOrigin { source: "work", position: None, rejected_by, now: self.clock.wall() };
-        let cause = RejectionCause::Handler("no".into());
-        to_dead_letter(&message, Count(0), Reason::None, &cause, origin)
+        to_dead_letter(&message, Count(0), Reason::None, cause, origin)
     }
 
     pub(crate) async fn entries(&self) -> Vec<Entry> {

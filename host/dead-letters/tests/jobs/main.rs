@@ -19,7 +19,7 @@ use pumphouse_contract::DeadLetterResult::{
     Discarded, Duplicate, Failed, Handled, NotFound, NotRemoved, Planned, Published, Removed,
 };
 use pumphouse_contract::Outgoing;
-use pumphouse_contract::ports::ReceiveRequest;
+use pumphouse_contract::ports::{ReceiveRequest, UnsentKey, UnsentStore};
 use pumphouse_contract::store::{Key, KeyKind, KeyStore, LockResult};
 use pumphouse_pump::{Deduplicate, DeduplicationKey};
 use pumphouse_store::dead_letters::{DeadLetters, Filter, JobRequest, Operation, Redrive, Via};
@@ -84,6 +84,20 @@ async fn t_7_a_redrive_does_not_publish_if_the_new_id_would_change_identities() 
 
     assert_eq!(host.results(job(publish, &[])).await, [Failed]);
     assert_eq!(host.results(job(redrive(), &[])).await, [Handled]);
+}
+
+#[tokio::test]
+async fn t_6_unsent_messages_last_as_long_as_their_dead_letter() {
+    let host = Host::start().await;
+    let key = UnsentKey::new("acme/work", "a", b"a");
+    host.unsent.save(&key, "messages".into()).await.unwrap();
+    host.reject_committed("a").await;
+
+    let dry_run = JobRequest { dry_run: true, ..job(Operation::Discard, &[]) };
+    assert_eq!(host.results(dry_run).await, [Planned]);
+    assert!(host.unsent.load(&key).await.unwrap().is_some());
+    assert_eq!(host.results(job(Operation::Discard, &[])).await, [Discarded]);
+    assert_eq!(host.unsent.load(&key).await.unwrap(), None);
 }
 
 #[tokio::test]

@@ -46,6 +46,9 @@ pub(crate) struct Attempt<'a> {
     /// ended.
     pub(super) failed_batch: Option<Arc<FailedBatch>>,
 
+    /// Whether the store has outgoing messages of this message (see `unsent.rs`).
+    pub(super) has_unsent: bool,
+
     /// How many of its transactions have ended in a conflict.
     pub(super) conflicts: u8,
     /// How many of its transactions an outage has cut off.
@@ -71,6 +74,7 @@ impl<'a> Attempt<'a> {
             suspect_lock: None,
             may_join_batch: incoming.may_be_first_delivery(),
             failed_batch: None,
+            has_unsent: false,
             conflicts: 0,
             outages: 0,
             aborts: 0,

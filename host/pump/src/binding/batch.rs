@@ -317,7 +317,7 @@ impl BatchTask {
             failed_batch = self.report_failure(&fault, size, &first, role, &*version);
             let detail = format!("its batch failed, so it runs alone: {}", fault.detail);
             report.result = Err(Fault::new(fault.kind, detail));
-        } else if size > 1 && !matches!(role, Role::Canary(_)) {
+        } else if size > 1 && report.result.is_ok() && !matches!(role, Role::Canary(_)) {
             self.health.record_batch_success();
         }
 
@@ -418,5 +418,7 @@ fn find_batch_fault(Executed { report, ending, .. }: &Executed) -> Option<Fault>
             Interruption::Conflict(why) | Interruption::Outage(why) | Interruption::Disk(why),
         ) => Some(Fault::new(FaultKind::Host, format!("the transaction was interrupted: {why}"))),
         Ending::Finished { .. } | Ending::Aborted => report.result.as_ref().err().cloned(),
+        // No message may run again, because nobody knows which one has made the HTTP write.
+        Ending::Unrepeatable => None,
     }
 }

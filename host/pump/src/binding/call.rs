@@ -30,6 +30,7 @@ use super::canary::{Role, describe_failure, describe_unpublished};
 use super::commit::Committer;
 use super::failed_batch::FailedBatch;
 use super::store::StoreClient;
+use super::undone_commit;
 use crate::carryover::Carryover;
 use crate::effects::CallEffects;
 use crate::effects::transaction::OpenTransaction;
@@ -288,6 +289,7 @@ impl Caller {
                 return Ok(CallEnd::Interrupted(call, cause));
             }
             Answer::Valid(call, Ending::Aborted) => return Ok(CallEnd::Aborted(call)),
+            Answer::Valid(call, Ending::Unrepeatable) => return Ok(CallEnd::Unrepeatable(call)),
             Answer::BatchFailed(call, batch) => {
                 attempt.failed_batch = batch;
                 return Ok(CallEnd::BatchFailed(call));
@@ -356,7 +358,7 @@ impl Caller {
             self.start_hold(hold);
         }
 
-        let ending = if report.was_aborted {
+        let mut ending = if report.was_aborted {
             Ending::Aborted // dropping the effects rolls back
         } else if effects.transaction.is_some() {
             let span = span.as_deref();
@@ -365,6 +367,12 @@ impl Caller {
         } else {
             Ending::Finished { has_committed: false }
         };
+        if report.has_write_after_commit
+            && !self.committer.repeats_writes()
+            && let Some(fault) = undone_commit::find_fault(&report, &ending, is_canary)
+        {
+            (report.result, ending) = (Err(fault), Ending::Unrepeatable);
+        }
         Ok(Executed { report, took, ending })
     }
 
@@ -454,6 +462,13 @@ impl Caller {
             CallEnd::Unpublished(why) => {
                 score.record_failure(describe_unpublished(&why, message));
                 return Ok(CallEnd::Unpublished(why));
+            }
+            // It can't take over here either, because it would repeat the HTTP write.
+            CallEnd::Unrepeatable(call) => {
+                if let Some(failure) = describe_failure(&call.report.result, message) {
+                    score.record_failure(failure);
+                }
+                return Ok(CallEnd::Unrepeatable(call));
             }
             // These endings aren't scored here, because the canary may not be their cause. After a
             // failed batch, the canary gets the message again, in a separate call. Any other repeat

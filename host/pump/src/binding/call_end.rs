@@ -28,6 +28,8 @@ pub(super) enum CallEnd {
     BatchFailed(TimedReport),
     /// The transaction is committed, but its messages can't be published, for this reason.
     Unpublished(TextError),
+    /// The call has failed, and another one could repeat an HTTP write (T-9).
+    Unrepeatable(TimedReport),
     NoCall(NoCall),
 }
 
@@ -41,6 +43,7 @@ pub(super) enum Ending {
     },
     Interrupted(Interruption),
     Aborted,
+    Unrepeatable,
 }
 
 /// Why a call didn't start.

@@ -31,6 +31,7 @@ use super::database::HandlerDatabase;
 use super::deduplicate;
 use super::publisher::{PublishFailure, Publisher};
 use super::store::StoreClient;
+use super::unsent::Unsent;
 use crate::effects::CallEffects;
 use crate::effects::pending::PendingMessages;
 use crate::effects::transaction::TransactionEnd;
@@ -52,6 +53,7 @@ const PUBLISH_BACKOFF: Backoff = Backoff {
 pub(super) struct Committer {
     pub(super) database: Option<HandlerDatabase>,
     pub(super) publisher: Publisher,
+    pub(super) unsent: Option<Unsent>,
     settings: BindingSettings,
     store: Arc<StoreClient>,
     recorder: Arc<Recorder>,
@@ -70,6 +72,7 @@ impl Committer {
         Self {
             database: HandlerDatabase::new(subscription, settings, health),
             publisher: Publisher::new(subscription, settings, health),
+            unsent: Unsent::new(settings, store),
             settings: settings.clone(),
             store: store.clone(),
             recorder: recorder.clone(),
@@ -86,6 +89,11 @@ impl Committer {
     pub(super) fn has_manual_transactions(&self) -> bool {
         let database = self.settings.grants.database.as_ref();
         database.is_some_and(|it| it.transactions() == TransactionMode::Manual)
+    }
+
+    /// Whether the operator accepts that a retry repeats an HTTP write (T-9).
+    pub(super) fn repeats_writes(&self) -> bool {
+        self.settings.grants.repeats_writes
     }
 
     pub(super) fn is_canary_waiting(&self) -> bool {
@@ -243,17 +251,63 @@ impl Committer {
             mark.id != deduplicate::id_hash(attempt.incoming);
 
         let outbox = self.new_outbox(attempt.incoming, mark.id);
-        let memory = self.settings.handler.wait_for_memory(mark.messages.len());
+        self.publish_encoded(&outbox, mark.messages, is_canary, attempt).await
+    }
+
+    /// Publishes the messages that an earlier call has left in the store (T-7).
+    pub(super) async fn publish_unsent(
+        &self,
+        mut messages: Bytes,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<Result<(), TextError>, Recalled> {
+        let is_canary = strip_canary_prefix(&mut messages);
+        // The messages have their `idempotency-key` headers already. But the ids by which a broker
+        // drops repeats follow from their positions, and must not be those of the sent ones.
+        let digest = BASE64.encode(Sha256::digest(&messages));
+        let identity = format!("{} {digest}", deduplicate::id_at_source(attempt.incoming));
+        let outbox = self.publisher.new_outbox(attempt.incoming.message.clone(), &identity);
+        self.publish_encoded(&outbox, messages, is_canary, attempt).await
+    }
+
+    async fn publish_encoded(
+        &self,
+        outbox: &CallOutbox,
+        messages: Bytes,
+        is_canary: bool,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<Result<(), TextError>, Recalled> {
+        let memory = self.settings.handler.wait_for_memory(messages.len());
         if let Some(memory) = attempt.waiter.recall.run(Until::Drain, memory).await? {
             outbox.count_in(memory);
         }
-        if let Err(why) = outbox.restore(mark.messages) {
+        if let Err(why) = outbox.restore(messages.clone()) {
+            // A damaged mark isn't worth keeping, and would stop even a forced redrive.
+            if outbox::is_readable(messages.clone()) {
+                self.keep_unsent(messages, is_canary, attempt).await?;
+            }
             return Ok(Err(why));
         }
+        drop(messages);
 
-        // After an abort, the mark still has the messages for the next delivery.
+        // After an abort, the mark or the store still has the messages for the next delivery.
         let published = self.publish(outbox.take(), is_canary, attempt);
-        unless_aborted(Some(&outbox), published).await.unwrap_or(Err(Recalled))
+        unless_aborted(Some(outbox), published).await.unwrap_or(Err(Recalled))
+    }
+
+    /// Saves messages in the store, unless they are those of a duplicate's original.
+    async fn keep_unsent(
+        &self,
+        messages: Bytes,
+        is_canary: bool,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<(), Recalled> {
+        match &self.unsent {
+            Some(unsent) if !attempt.record.mark_may_be_of_other_message => {
+                let messages = if is_canary { add_canary_prefix(messages) } else { messages };
+                Box::pin(unsent.save(messages, attempt)).await
+            }
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// Publishes until every message is confirmed (P-2), however long a destination is unavailable
@@ -287,16 +341,21 @@ impl Committer {
             let result = attempt.waiter.recall.run_with_grace(published).await;
             attempt.record.published = pending.confirmed();
 
-            match result? {
-                Ok(()) => return Ok(Ok(())),
-                Err(PublishFailure::Refused(why)) => return Ok(Err(why)),
-                Err(PublishFailure::Outage) => {}
+            let refusal = match result? {
+                Ok(()) => break,
+                Err(PublishFailure::Refused(why)) => Some(why),
+                Err(PublishFailure::Outage) => None,
                 Err(PublishFailure::NeverWorked(why)) => {
-                    if failures.0 >= MAX_NEW_DESTINATION_RETRIES {
-                        return Ok(Err(why));
-                    }
                     waiting_canary.get_or_insert_with(|| self.waiting_canary_calls.token());
+                    (failures.0 >= MAX_NEW_DESTINATION_RETRIES).then_some(why)
                 }
+            };
+            // A redrive also gives up during an outage, when its time is over.
+            if refusal.is_some() || attempt.incoming.is_redriven() {
+                self.keep_unsent(pending.encode_unconfirmed(), is_canary, attempt).await?;
+            }
+            if let Some(why) = refusal {
+                return Ok(Err(why));
             }
 
             // Messages that may have crashed a host run one at a time, under one lock for all
@@ -310,6 +369,13 @@ impl Committer {
             attempt.waiter.idle(Until::Drain, sleep(delay)).await?;
             failures = Count(failures.0.saturating_add(1));
         }
+
+        if let Some(unsent) = &self.unsent
+            && attempt.has_unsent
+        {
+            Box::pin(unsent.remove(attempt)).await?;
+        }
+        Ok(Ok(()))
     }
 
     /// Creates the outbox for a message. `original_id` is the id of the message that first did the

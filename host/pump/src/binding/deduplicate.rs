@@ -60,7 +60,7 @@ pub(super) fn id_hash(incoming: &Incoming<'_>) -> IdHash {
 }
 
 /// The message's id, or for a redriven message the id that its original had.
-fn id_at_source<'a>(incoming: &Incoming<'a>) -> &'a str {
+pub(super) fn id_at_source<'a>(incoming: &Incoming<'a>) -> &'a str {
     // A redrive sets `redrivenFrom` to the id that the source delivered. On other messages, a
     // sender could have forged that header, so it is ignored. The header `firstMessageId` also has
     // an earlier id, but can't be trusted even after a redrive: a sender can set it, and a redrive

@@ -33,6 +33,8 @@ mod failed_batch;
 mod interruptions;
 mod publisher;
 mod store;
+mod undone_commit;
+mod unsent;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -124,6 +126,16 @@ impl Binding {
             return Ok(TryResult::Decided(Decision::Ack));
         }
 
+        // An earlier call may have committed, and have left only messages to publish.
+        let Committer { unsent, .. } = &self.caller.committer;
+        if let Some(unsent) = unsent.as_ref().filter(|it| it.may_exist(attempt.incoming))
+            && let Some(messages) = Box::pin(unsent.load(attempt)).await?
+        {
+            let published =
+                Box::pin(self.caller.committer.publish_unsent(messages, attempt)).await?;
+            return Ok(TryResult::Decided(self.decide_published(published, attempt)));
+        }
+
         // 3. Call the handler. If it acknowledges, commit its transaction and publish its messages.
         let is_suspect = crash_guard::is_suspect(&self.subscription, attempt.incoming);
         let guard = if is_suspect { self.settings.crash_guard.as_ref() } else { None };
@@ -164,6 +176,7 @@ impl Binding {
                 TryResult::TryAgain
             }
             CallEnd::Unpublished(why) => TryResult::Decided(self.decide_unpublished(&why, attempt)),
+            CallEnd::Unrepeatable(call) => TryResult::Decided(self.reject_fault(call, attempt)),
             CallEnd::NoCall(why) => Box::pin(self.decide_without_call(why, attempt)).await?,
         };
 
@@ -314,10 +327,8 @@ impl Binding {
             // An earlier delivery has committed, but may have been cut off before it published
             // everything. Publish the messages that its mark contains (T-2).
             NoCall::Marked(mark) => {
-                match self.caller.committer.publish_stored(mark, attempt).await? {
-                    Ok(()) => Ok(TryResult::Decided(Decision::Ack)),
-                    Err(why) => Ok(TryResult::Decided(self.decide_unpublished(&why, attempt))),
-                }
+                let published = self.caller.committer.publish_stored(mark, attempt).await?;
+                Ok(TryResult::Decided(self.decide_published(published, attempt)))
             }
             // After a long outage, release the message if the broker won't count that, because
             // another host may reach the database. This host receives nothing more until the
@@ -341,6 +352,24 @@ impl Binding {
         }
     }
 
+    /// Rejects a message after a fault, whatever the retry policy says.
+    fn reject_fault(&self, call: TimedReport, attempt: &mut Attempt<'_>) -> Decision {
+        let fault = call.fault().map(|fault| (fault.kind, fault.detail.clone()));
+        let (kind, detail) = fault.unwrap_or((FaultKind::Error, String::new()));
+        let decision = Decision::Reject(Reason::DeliveryError, RejectionCause::Fault(kind, detail));
+        self.recorder.call_ended(&mut attempt.record, call, &decision);
+        decision
+    }
+
+    /// Decides after an earlier call's messages were published again.
+    fn decide_published(
+        &self,
+        result: Result<(), TextError>,
+        attempt: &mut Attempt<'_>,
+    ) -> Decision {
+        result.map_or_else(|why| self.decide_unpublished(&why, attempt), |()| Decision::Ack)
+    }
+
     /// Decides what happens to a message if its transaction is committed, but the outgoing messages
     /// can't be published (T-6).
     fn decide_unpublished(&self, why: &TextError, attempt: &mut Attempt<'_>) -> Decision {
@@ -356,10 +385,12 @@ impl Binding {
         };
 
         // Without a destination for dead letters, a rejection would discard the message, so leave
-        // it at its source instead. That is safe only if the transaction has written a mark.
-        // Without one, each further delivery would repeat the transaction.
+        // it at its source instead. That is safe only if the next delivery will find a mark, or
+        // will look for the unsent messages. Otherwise it would repeat the transaction.
         let would_discard = self.subscription.sinks.for_reason(reason).is_none();
-        let decision = if would_discard && self.settings.has_marks_in_database() {
+        let is_recognized = self.settings.has_marks_in_database()
+            || (attempt.has_unsent && attempt.incoming.is_counted());
+        let decision = if would_discard && is_recognized {
             Decision::Release { delay: attempt.incoming.full_backoff(), is_shortened: false }
         } else {
             Decision::Reject(reason, cause)
@@ -438,10 +469,15 @@ impl Binding {
         Attempt::new(incoming, waiter.with_deadline(self.settings.deadline))
     }
 
-    /// Whether the handler's database has a mark that this message has written. A duplicate's mark
-    /// doesn't count. `None` if the database is unavailable.
+    /// Whether this message has left unsent messages in the store, or a mark in the handler's
+    /// database. A duplicate's mark doesn't count. `None` if one of the two is unavailable.
     pub(crate) async fn has_mark(&self, incoming: &Incoming<'_>) -> Option<bool> {
         let Some(database) = self.database() else { return Some(false) };
+        if let Some(unsent) = &self.caller.committer.unsent
+            && unsent.exists(incoming).await.ok()?
+        {
+            return Some(true);
+        }
         Some(database.find_mark(incoming).await? == FoundMark::Own)
     }
 

@@ -4,7 +4,7 @@
 //! The store has the *marks*, which record that a message was handled, and the locks that make
 //! duplicates wait. While it fails, a subscription that keeps its marks there receives nothing.
 //! Other subscriptions continue. Only their *suspect* messages wait: those that may have crashed a
-//! host (see `crash_guard.rs`).
+//! host (see `crash_guard.rs`), or that may have unsent messages (see `unsent.rs`).
 
 use std::pin::pin;
 use std::sync::{Arc, Weak};
@@ -242,9 +242,9 @@ impl StoreClient {
         let mut shown = self.suspect_problem.lock();
         if shown.strong_count() == 0 {
             let subscription = &*self.subscription;
-            tracing::error!(subscription, problem = %error, "store failed; suspect messages wait");
+            tracing::error!(subscription, problem = %error, "store failed; repeated messages wait");
         }
-        let problem = Arc::new(format!("messages that may have crashed a host wait: {error}"));
+        let problem = Arc::new(format!("messages that have failed before wait: {error}"));
         *shown = Arc::downgrade(&problem);
         Some(problem)
     }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use pumphouse_contract::activity::PublishedMessage;
 use pumphouse_contract::ports::{ChildSpan, Operation, ProcessSpan, PublishError, Sink};
@@ -14,7 +15,7 @@ use pumphouse_contract::trace::TRACEPARENT;
 use pumphouse_contract::{Outgoing, TraceContext};
 use tokio::time::timeout;
 
-use crate::outbox::{AddressedMessage, NamedSinks};
+use crate::outbox::{AddressedMessage, NamedSinks, encode};
 
 /// How many messages of one call are published at the same time. The brokers' clients combine them
 /// into batches.
@@ -81,6 +82,12 @@ impl PendingMessages {
     pub fn confirmed(&self) -> Vec<PublishedMessage> {
         let confirmed = self.0.iter().filter(|entry| entry.is_confirmed.load(Ordering::Relaxed));
         confirmed.map(|entry| PublishedMessage::from(&*entry.addressed)).collect()
+    }
+
+    /// The messages that aren't confirmed, in the format of a mark.
+    pub(crate) fn encode_unconfirmed(&self) -> Bytes {
+        let unconfirmed = self.0.iter().filter(|entry| !entry.is_confirmed.load(Ordering::Relaxed));
+        encode(unconfirmed.map(|entry| &*entry.addressed))
     }
 
     /// The indexes of the messages that aren't confirmed.

@@ -25,6 +25,7 @@ use sha2::{Digest, Sha256};
 pub(crate) use self::headers::key_in;
 pub use self::message::AddressedMessage;
 pub(crate) use self::message::MAX_BYTES;
+pub(crate) use self::stored::{encode, is_readable};
 
 const MAX_MESSAGES: usize = 1_000;
 /// Counted for each header, because empty ones need memory too.
@@ -151,7 +152,7 @@ impl CallOutbox {
 
     /// The messages in the format of a mark.
     pub(crate) fn encode(&self) -> Bytes {
-        stored::encode(&self.contents.lock().messages)
+        encode(&self.contents.lock().messages)
     }
 
     /// Removes the messages, and returns them in the handler's order.

@@ -1,6 +1,6 @@
 //! The format in which a *mark* stores the outgoing messages of its call. A mark is the row in the
 //! handler's database which records that a message was handled. After a crash, the next delivery
-//! publishes the messages from there.
+//! publishes the messages from there. The host's store keeps unsent messages in this format too.
 //!
 //! An empty list is stored as zero bytes. Otherwise, the first byte is the version, and the
 //! messages follow:
@@ -33,8 +33,9 @@ fn damaged() -> TextError {
     text_error!("the messages in its mark are damaged")
 }
 
-pub(crate) fn encode(messages: &[AddressedMessage]) -> Bytes {
-    if messages.is_empty() {
+pub(crate) fn encode<'a>(messages: impl IntoIterator<Item = &'a AddressedMessage>) -> Bytes {
+    let mut messages = messages.into_iter().peekable();
+    if messages.peek().is_none() {
         return Bytes::new();
     }
 
@@ -44,6 +45,10 @@ pub(crate) fn encode(messages: &[AddressedMessage]) -> Bytes {
         put_message(&mut stored, message);
     }
     stored.into()
+}
+
+pub(crate) fn is_readable(stored: Bytes) -> bool {
+    decode(stored, |_, _| Ok(())).is_ok()
 }
 
 /// Decodes the messages of a mark, and passes each to `add`, with the name of its destination.

@@ -10,6 +10,8 @@
 mod headers;
 mod interruptions;
 mod keys;
+mod undone_commits;
+mod unsent;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,11 +20,10 @@ use bytes::Bytes;
 use pumphouse_contract::activity::Deliveries;
 use pumphouse_contract::ports::{Capabilities, Condition, Outbox};
 use pumphouse_contract::{Budget, HeaderValue, Message, Outgoing};
-use pumphouse_pump::Recipients::Unfinished;
-use pumphouse_pump::{CallOutbox, Pump, RedriveError, SharedLimit};
+use pumphouse_pump::{CallOutbox, Pump, SharedLimit};
 use tokio::time::{Instant, sleep};
 
-use crate::common::ledger::{Ending, Has, Ledger, Publish, SLOW_CALL, STEP, redriven};
+use crate::common::ledger::{Ending, Has, Ledger, Publish, SLOW_CALL, STEP};
 use crate::common::{self, CAPABILITIES, FakeSource, Setup, eventually, stop};
 
 const PARENT: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
@@ -565,34 +566,4 @@ async fn t_6_stored_messages_that_cannot_leave_make_a_dead_letter_without_a_call
         let records = ledger.records();
         assert!(records.calls.is_empty() && records.sent.is_empty());
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn t_6_without_a_dead_letter_destination_a_committed_message_stays() {
-    let (ledger, mut setup) = strict(Has::MarksInDatabase, &[]);
-    setup.subscription.sinks.dead_letter = None;
-    ledger.records().publishes.extend([Publish::Refused; 2]);
-
-    handle(&setup, "a").await;
-
-    assert_eq!(ledger.records().bodies(), ["0 0", "0 1", "0 2"]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn t_7_a_redrive_publishes_the_stored_messages_and_does_not_outwait_an_outage() {
-    let (ledger, setup) = strict(Has::MarksInDatabase, &[]);
-    ledger.records().publishes.push_back(Publish::Refused);
-    let pump = handle(&setup, "a").await;
-    assert_rejected(&setup, "the transaction is committed");
-
-    ledger.records().is_database_away = true;
-    let error = pump.redrive(redriven("a"), Unfinished).await.unwrap_err();
-    assert!(
-        matches!(error, RedriveError::Unknown(text) if text.contains("waits for")),
-        "{error:?}"
-    );
-
-    ledger.records().is_database_away = false;
-    pump.redrive(redriven("a"), Unfinished).await.unwrap();
-    assert_eq!(ledger.records().bodies(), ["0 0", "0 1", "0 2"]);
 }

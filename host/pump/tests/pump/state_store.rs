@@ -194,7 +194,7 @@ async fn c_17_without_deduplication_only_suspect_messages_need_the_store() {
     setup.source.publish("second", None);
     sleep(Duration::from_secs(100)).await;
     assert_eq!(setup.source.left(), 1);
-    assert!(pump.status().problem.unwrap().contains("may have crashed a host wait: store"));
+    assert!(pump.status().problem.unwrap().contains("have failed before wait: store"));
 
     *setup.state.fail.lock().unwrap() = false;
     eventually("the suspect is handled", || setup.source.left() == 0).await;

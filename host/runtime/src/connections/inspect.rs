@@ -168,6 +168,11 @@ impl Inspector {
         self.source.as_ref()?.retention
     }
 
+    /// Whether the broker has a route for rejected messages that leads to a queue.
+    pub(crate) fn routes_rejections(&self) -> bool {
+        self.source.as_ref().is_some_and(|source| source.routes_rejections_to.is_some())
+    }
+
     /// The warnings about the known settings.
     pub(crate) fn warnings(&self) -> Vec<Note> {
         let Self { subscription, source, when, .. } = self;

@@ -269,11 +269,11 @@ impl Connections {
 
         // The broker's own route for rejected messages takes the place of the store (C-12).
         let is_routed = subscription.uses_store_queue() && info.routes_rejections_to.is_some();
-        let dead_letter = if is_routed { None } else { endpoint(dead_letter) };
-        let sinks = Sinks {
-            dead_letter: self.share_sink(dead_letter, shared).await?,
-            invalid_message: self.share_sink(endpoint(invalid_message), shared).await?,
-        };
+        let dead_letter = self.share_sink(endpoint(dead_letter), shared).await?;
+        let (dead_letter, fallback) =
+            if is_routed { (None, dead_letter) } else { (dead_letter, None) };
+        let invalid_message = self.share_sink(endpoint(invalid_message), shared).await?;
+        let sinks = Sinks { dead_letter, invalid_message, fallback, ..Sinks::default() };
 
         let mut publishes_to = Vec::new();
         for binding in &subscription.bindings {

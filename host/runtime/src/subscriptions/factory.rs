@@ -15,6 +15,7 @@ use pumphouse_pump::{
     Tail,
 };
 use pumphouse_store::Store;
+use pumphouse_store::unsent::QueuedUnsent;
 use pumphouse_telemetry::{Metrics, Subscription as Labels};
 
 use super::active::{ActiveConfig, RateOwner};
@@ -137,6 +138,8 @@ impl Assembler<'_> {
                 destinations: destinations.clone(),
                 database: databases.get(handler).cloned(),
                 max_connections: config.grants.database.as_ref().map(|it| it.max_connections),
+                repeats_writes: config.grants.database.as_ref().is_some_and(|it| it.repeats_writes),
+                unsent: Some(Arc::new(QueuedUnsent(factory.store.queues.clone()))),
             },
             deduplicate: first_names.get(handler).and_then(|name| self.deduplicate(scope(name))),
             crash_guard: Some(CrashGuard {
@@ -162,6 +165,8 @@ impl Assembler<'_> {
         Sinks {
             dead_letter: sinks.dead_letter.zip(dead_letter.as_ref()).map(wrap),
             invalid_message: sinks.invalid_message.zip(invalid_message.as_ref()).map(wrap),
+            fallback: sinks.fallback.zip(dead_letter.as_ref()).map(wrap),
+            is_route_broken: sinks.is_route_broken,
         }
     }
 

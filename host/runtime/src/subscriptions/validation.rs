@@ -2,6 +2,7 @@
 //! somebody deletes or changes a queue, the pump's own requests don't always fail.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use pumphouse_contract::{Finding, Rule, SubscriptionInfo};
@@ -22,7 +23,8 @@ const INTERVAL_PER_SUBSCRIPTION: Duration = Duration::from_millis(250);
 pub(crate) fn spawn(state: &Arc<SubscriptionState>, active: &ActiveConfig, endpoints: &Endpoints) {
     let Some(configured) = active.subscription_info(state.name()).cloned() else { return };
     let inspector = Inspector::after_opening(&active.connections, &state.config, endpoints);
-    let validator = Validator { state: state.clone(), configured, inspector };
+    let is_route_broken = endpoints.sinks.is_route_broken.clone();
+    let validator = Validator { state: state.clone(), configured, inspector, is_route_broken };
     *state.retention.lock() = validator.inspector.retention();
     validator.show_warnings(Vec::new());
 
@@ -36,6 +38,7 @@ struct Validator {
     /// The subscription as the configuration describes it, without the broker's answers.
     configured: SubscriptionInfo,
     inspector: Inspector,
+    is_route_broken: Arc<AtomicBool>,
 }
 
 impl Validator {
@@ -50,6 +53,7 @@ impl Validator {
             sleep(interval.mul_f64(1.0 + rand::random::<f64>() / 2.0)).await;
             failures = Box::pin(self.inspector.read_source()).await;
             *self.state.retention.lock() = self.inspector.retention();
+            self.is_route_broken.store(!self.inspector.routes_rejections(), Ordering::Relaxed);
         }
     }
 
@@ -87,7 +91,7 @@ impl Validator {
 
     /// Shows these notes, and the warnings about the known settings. Logs those that are new.
     fn show_warnings(&self, mut notes: Vec<Note>) {
-        let Self { state, configured, inspector } = self;
+        let Self { state, configured, inspector, .. } = self;
         notes.extend(inspector.warnings());
         notes.sort();
         notes.dedup();

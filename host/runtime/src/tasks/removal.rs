@@ -14,6 +14,7 @@ use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::store::StoreError;
 use pumphouse_store::tenants::Suspension;
 use pumphouse_store::tokens::Token;
+use pumphouse_store::unsent;
 use pumphouse_store::versions::DesiredState;
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
@@ -173,7 +174,7 @@ impl TenantRemoval {
             tenants_of(handlers.chain(self.services.tenant_data.handlers_with_values()));
 
         let depths = self.services.store.queues.depths().await?;
-        tenants.extend(depths.into_iter().map(|depth| depth.queue.tenant));
+        tenants.extend(depths.iter().map(|depth| unsent::tenant_of(&depth.queue).to_owned()));
         Ok(tenants)
     }
 
@@ -216,7 +217,8 @@ impl TenantRemoval {
     async fn erase_data(&self, tenant: &str) -> Result<bool, StoreError> {
         let Services { store, tenant_data, sandbox, .. } = &self.services;
         let had_lines = store.logs.erase_tenant(tenant.to_owned()).await?;
-        let had_queues = self.empty_queues(tenant).await?;
+        let had_unsent = self.empty_queues(&unsent::owner_name(tenant)).await?;
+        let had_queues = self.empty_queues(tenant).await? || had_unsent;
         let had_letters = store.dead_letters.erase_tenant(tenant.to_owned()).await?;
         store.dead_letters.erase_deleted().await?;
 

@@ -188,9 +188,15 @@ impl Exchange<'_> {
         // alive only while the upload is unfinished.
         let unfinished_upload = body.progress().as_ref().map(Arc::downgrade);
         let server = ServerWatch { call, target, waiting_since: Some(Instant::now()) };
+        let is_write = !head.method.is_safe();
         let sent = self.send(Request::from_parts(head, body), rule).await;
         server.finish(sent.as_ref().map(|(response, _)| response.status()));
         let (response, connection) = sent?;
+        // Other redirects ask for the same request again, so their server has done nothing.
+        let is_done = matches!(response.status(), StatusCode::FOUND | StatusCode::SEE_OTHER);
+        if is_write && (response.status().is_success() || is_done) {
+            call.log.log_write();
+        }
 
         let (head, body) = response.into_parts();
         call.traffic.add_received(header_size(&head.headers));

@@ -20,6 +20,9 @@ pub trait RequestLog: Send + Sync {
     /// yet.
     fn log_failure(&self, server: &str, failure: ServerFailure);
 
+    /// Reports that a server has accepted a request that may change something, such as a POST.
+    fn log_write(&self);
+
     /// Whether [`Self::log_request`] has any effect.
     fn logs_requests(&self) -> bool;
 
@@ -35,6 +38,8 @@ impl RequestLog for () {
     fn log_refusal(&self, _: &str) {}
 
     fn log_failure(&self, _: &str, _: ServerFailure) {}
+
+    fn log_write(&self) {}
 
     fn logs_requests(&self) -> bool {
         false

@@ -334,6 +334,9 @@ pub enum LogEntry {
     /// transaction, which the host commits only if the handler acknowledges the message. If that
     /// transaction is then rolled back, the supervisor warns, once for each version.
     Commit,
+    /// A server has accepted an HTTP write after the guest's own commit. If the call's transaction
+    /// is then rolled back, the host doesn't repeat the call (T-9).
+    WriteAfterCommit,
     /// The guest has asked for a setting or a secret that it doesn't have. It is only a warning,
     /// because the value may be optional.
     MissingValue(String),

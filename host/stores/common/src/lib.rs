@@ -21,6 +21,7 @@ pub mod secrets;
 pub mod tenants;
 pub mod timeline;
 pub mod tokens;
+pub mod unsent;
 pub mod versions;
 
 use std::sync::Arc;

@@ -1,9 +1,11 @@
-//! The host's own queues. They keep the dead letters of subscriptions without a `dead_letter`.
+//! The host's own queues. They keep the dead letters of subscriptions without a `dead_letter`,
+//! and [unsent messages](crate::unsent).
 //!
 //! Each subscription adds to its own queue, so that it has its own depth. All queues of a tenant
 //! are read together, so a dead letter stays reachable after its subscription was renamed. Reading
 //! takes no lease, because only one dead-letter job at a time reads a destination.
 
+use bytes::Bytes;
 use pumphouse_contract::store::StoreResult;
 use pumphouse_contract::{Message, Timestamp};
 
@@ -59,6 +61,12 @@ pub trait StoreQueues: Send + Sync {
 
     /// Up to `max` of a tenant's messages, in order, after the position `after`. Start with 0.
     fn page(&self, tenant: String, after: i64, max: usize) -> StoreResult<'_, Vec<QueuedMessage>>;
+
+    /// The body of the message with this id.
+    fn body(&self, id: String) -> StoreResult<'_, Option<Bytes>>;
+
+    /// Returns false if no message has this id. The message still counts with its first size.
+    fn replace_body(&self, id: String, body: Bytes) -> StoreResult<'_, bool>;
 
     /// Removes a tenant's messages. Ignores the ids that it doesn't have.
     fn remove(&self, tenant: String, ids: Vec<String>) -> StoreResult<'_, ()>;

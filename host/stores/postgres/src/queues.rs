@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use pumphouse_contract::Message;
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::dead_letters::stored_size;
@@ -43,6 +44,11 @@ const SELECT_PAGE: &str = "
             WHERE tenant = $1 AND position > $2 ORDER BY position LIMIT $3
         ) AS first
     ) AS page WHERE bytes_before < $4 ORDER BY position";
+
+const SELECT_BODY: &str = "SELECT body FROM pumphouse.queued_messages WHERE id = $1";
+
+const REPLACE_BODY: &str =
+    "UPDATE pumphouse.queued_messages SET body = $2 WHERE id = $1 RETURNING id";
 
 const REMOVE: &str = "
     WITH removed AS (
@@ -108,6 +114,18 @@ impl StoreQueues for PostgresQueues {
             let rows = self.0.query(SELECT_PAGE, &parameters).await?;
             rows.iter().map(|row| self.read_message(row)).collect()
         })
+    }
+
+    fn body(&self, id: String) -> StoreResult<'_, Option<Bytes>> {
+        Box::pin(async move {
+            let rows = self.0.query(SELECT_BODY, &[&id]).await?;
+            let body: Option<Vec<u8>> = rows.first().map(|row| row.get("body")).transpose()?;
+            Ok(body.map(Bytes::from))
+        })
+    }
+
+    fn replace_body(&self, id: String, body: Bytes) -> StoreResult<'_, bool> {
+        Box::pin(async move { Ok(!self.0.query(REPLACE_BODY, &[&id, &&*body]).await?.is_empty()) })
     }
 
     fn remove(&self, tenant: String, ids: Vec<String>) -> StoreResult<'_, ()> {

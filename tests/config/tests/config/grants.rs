@@ -52,6 +52,7 @@ fn the_grants_are_shown_without_urls() {
         max_connections: 3,
         allow_store_server: true,
         transactions: TransactionMode::Manual,
+        repeats_writes: false,
     };
     assert_eq!(config.handlers["acme/orders"].grants.database, Some(database));
     assert_eq!(

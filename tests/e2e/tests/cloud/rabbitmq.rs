@@ -19,6 +19,7 @@ pumphouse_e2e::tests! {
     c_17_a_message_that_kills_its_host_drops_no_neighbours,
     a_default_queue_gets_a_dead_letter_in_time_or_is_refused,
     c_12_the_store_gets_a_rejected_message_instead_of_the_queue_that_nobody_reads,
+    c_12_the_store_takes_over_if_the_exchange_loses_its_queue,
     the_status_and_a_scan_say_that_policies_are_unverified,
     the_example_works,
 }
@@ -197,6 +198,28 @@ fn c_12_the_store_gets_a_rejected_message_instead_of_the_queue_that_nobody_reads
     assert!(rehearsal.contains("then the store in the state folder"), "{rehearsal}");
     assert!(!rehearsal.contains("unless"), "{rehearsal}");
     assert!(rehearsal.contains("0 messages wait; 1 consumer is connected"), "{rehearsal}");
+}
+
+fn c_12_the_store_takes_over_if_the_exchange_loses_its_queue() {
+    let rabbitmq = Rabbitmq::new();
+    let rejected = format!("{}-rejected", rabbitmq.prefix);
+    block_on(SERVER.create_queue(&rejected, &json!({}))).unwrap();
+    let queue = rabbitmq.create_queue(&json!({
+        "x-queue-type": "quorum",
+        "x-dead-letter-exchange": "",
+        "x-dead-letter-routing-key": rejected,
+    }));
+    let config = rabbitmq.quorum_config("max_deliveries = 1");
+    let env = new_env("", &config.replace("dead_letter.", "# dead_letter."));
+    let host = env.start();
+    send("", &queue, &json!({ "do": "trap" }));
+    host.wait_until(TIMEOUT, "the first rejection", || depth(&rejected) == 1);
+
+    pika(&format!("channel.queue_delete('{rejected}')"));
+    host.wait_until(RECOVERY_TIMEOUT, "the check", || host.log.text().contains("does not exist"));
+    send("", &queue, &json!({ "do": "trap" }));
+    let exported = || env.dead_letters(&["export", "--all"]).stdout.lines().count();
+    host.wait_until(TIMEOUT, "the second rejection", || exported() == 1);
 }
 
 fn the_status_and_a_scan_say_that_policies_are_unverified() {

@@ -24,9 +24,39 @@ pub(crate) fn stay_only_with_manual_transactions(env: &TestEnv, configuration: &
     assert!(!host.log.text().contains(WARNING));
 }
 
-fn fail_on_purpose(env: &TestEnv, host: &Host, job: &str) {
+/// Only the JavaScript project has these jobs, because the host has the rules for all languages.
+pub(crate) fn only_a_write_after_an_own_commit_stops_retries(env: &TestEnv, configuration: &str) {
+    const NOT_RETRIED: &str = "not retried";
+    env.configure(configuration);
+    let host = env.start();
+    assert!(!fail_on_purpose(env, &host, "plain").contains(NOT_RETRIED));
+    assert!(!host.log.text().contains(WARNING));
+    assert!(!fail_on_purpose(env, &host, "refused").contains(NOT_RETRIED));
+    assert!(fail_on_purpose(env, &host, "charges").contains(NOT_RETRIED));
+    host.stop();
+
+    let written = "grants.database.transactions = 'per_call'\ngrants.database.url";
+    env.configure(&configuration.replace("grants.database.url", written));
+    let host = env.start();
+    assert!(!fail_on_purpose(env, &host, "charges").contains(NOT_RETRIED));
+
+    // The handler catches these errors.
+    assert!(fail(env, &host, "servers").contains("write to eu:5432 and us:5432"));
+    assert!(host.log.text().contains("the replica has answered"));
+    assert!(fail(env, &host, "databases").contains("its connections name"));
+    host.stop();
+}
+
+fn fail_on_purpose(env: &TestEnv, host: &Host, job: &str) -> String {
+    let error = fail(env, host, job);
+    assert!(error.contains("on purpose"), "{error}");
+    error
+}
+
+/// Returns the error in the job's dead letter.
+fn fail(env: &TestEnv, host: &Host, job: &str) -> String {
     let before = env.peek("failed").len();
     env.publish("jobs", &json!(job));
     let failed = host.wait_for(2 * TIMEOUT, job, || env.peek("failed").into_iter().nth(before));
-    assert!(failed["headers"].to_string().contains("on purpose"), "{failed:#}");
+    failed["headers"]["rejectionMessage"].to_string()
 }

@@ -63,7 +63,10 @@ pub(crate) fn do_jobs(language: &Language, project: &str, folder: &Path) {
         assert_eq!(start_and_run(&env, &sns_names).stop(), 0);
     }
 
-    // Comes last, because it leaves dead letters.
+    // These come last, because they leave dead letters.
+    if (language.folder, project) == ("javascript", COMMON) {
+        own_commits::only_a_write_after_an_own_commit_stops_retries(&env, &configuration);
+    }
     if project == COMMON {
         own_commits::stay_only_with_manual_transactions(&env, &configuration);
     }

@@ -166,6 +166,16 @@ impl File<'_> {
             self.add("grants.settings.HAS_DATABASE = 'yes'");
             self.add(format!("grants.database.url = {{ file = '{{here}}/{handler}.url' }}"));
             self.add(format!("grants.database.allow_store_server = {}", features.shares_store));
+            if features.has_own_commits {
+                self.add("grants.settings.HAS_OWN_COMMITS = 'yes'");
+            }
+            if features.charges {
+                let url = format!("http://127.0.0.1:{}", *echo::PORT);
+                self.add(format!("grants.settings.CHARGES_AT = '{url}/'"));
+                self.add(format!(
+                    "grants.http = [{{ host = '{url}', methods = ['POST'], private = true }}]"
+                ));
+            }
             if features.has_manual_transactions {
                 self.add("grants.settings.HAS_MANUAL_TRANSACTIONS = 'yes'");
                 self.add("grants.database.transactions = 'manual'");

@@ -1,4 +1,5 @@
 //! A TCP server for the random test's handlers that keep a socket open. It sends each line back.
+//! It also accepts HTTP requests without a body.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
@@ -23,7 +24,11 @@ pub(crate) static PORT: LazyLock<u16> = LazyLock::new(|| {
 
 fn serve(mut stream: &TcpStream) -> io::Result<()> {
     for line in BufReader::new(stream).lines().take(LINES_PER_CONNECTION) {
-        stream.write_all(format!("{}\n", line?).as_bytes())?;
+        let line = line?;
+        if line.starts_with("POST /") {
+            return stream.write_all(b"HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n");
+        }
+        stream.write_all(format!("{line}\n").as_bytes())?;
     }
     Ok(())
 }

@@ -42,6 +42,10 @@ pub(crate) struct Features {
     pub(crate) handlers_with_database: &'static [&'static str],
     /// Whether the handlers with a database begin and end their own transactions.
     pub(crate) has_manual_transactions: bool,
+    /// Whether they commit as a driver does, although the host commits only after an ack.
+    pub(crate) has_own_commits: bool,
+    /// Whether they then make an HTTP write before they trap.
+    pub(crate) charges: bool,
     pub(crate) publishes: bool,
     /// Whether the events go through an SNS topic. Only on SQS.
     pub(crate) publishes_to_topic: bool,
@@ -146,6 +150,8 @@ impl Features {
                 && random.random_bool(0.5),
             publishes: random.random_bool(0.6),
             deletes: is_sqs && random.random_bool(0.3),
+            has_own_commits: false,
+            charges: false,
             publishes_to_topic: false,
             has_batches: false,
             has_socket: false,
@@ -249,6 +255,8 @@ impl Features {
             (self.has_short_ttl, "short-ttl"),
             (self.has_database(), "database"),
             (self.has_manual_transactions, "manual-transactions"),
+            (self.has_own_commits, "own-commits"),
+            (self.charges, "charges"),
             (self.publishes, "publishes"),
             (self.publishes_to_topic, "sns-topic"),
             (self.has_batches, "batches"),

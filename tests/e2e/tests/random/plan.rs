@@ -112,7 +112,14 @@ impl Plan {
         }
         let extras = EXTRAS.iter().filter(|it| (it.applies)(&features) && random.random_bool(0.6));
         rounds.splice(0..0, extras.map(|step| vec![step]));
-        Self { seed, messages, rounds, features }
+
+        let has_own_commits =
+            random.random_bool(0.5) && features.has_database() && !features.has_manual_transactions;
+        // Such a trap would reject a whole batch, or roll back a good canary. And a handler that
+        // deletes its message has another grant for HTTP.
+        let charges =
+            has_own_commits && !has_batches && !features.takes_uploads && !features.deletes;
+        Self { seed, messages, rounds, features: Features { has_own_commits, charges, ..features } }
     }
 
     /// Random numbers that depend only on the seed and their purpose.

@@ -31,10 +31,17 @@ const ALLOWED: &[(&str, &[&str])] = &[
     // any other crate with wasmtime.
     ("pumphouse-supervisor", &["pumphouse-contract", "pumphouse-net", "pumphouse-protocol"]),
     ("pumphouse-outbound", &["pumphouse-contract", "pumphouse-net", "pumphouse-protocol"]),
+    ("pumphouse-session", &["pumphouse-contract"]),
     ("pumphouse-features", &[]),
     (
         "pumphouse-worker",
-        &["pumphouse-contract", "pumphouse-features", "pumphouse-outbound", "pumphouse-protocol"],
+        &[
+            "pumphouse-contract",
+            "pumphouse-features",
+            "pumphouse-outbound",
+            "pumphouse-protocol",
+            "pumphouse-session",
+        ],
     ),
     ("pumphouse-sandbox", &["pumphouse-protocol", "pumphouse-supervisor", "pumphouse-worker"]),
     ("pumphouse-sql", &["pumphouse-contract", "pumphouse-postgres"]),

@@ -2,7 +2,8 @@
 //! small function, and its verdict says whether both behaved the same. Each verdict must be the one
 //! in `docs/results/runtimes.md`. `tests/runtimes/README.md` describes the cases.
 //!
-//! `cargo xtask test --all` runs only the projects in `cases/`. `cargo xtask runtimes` sets
+//! `cargo xtask test --all` runs only the projects in `cases/`, and few sequences of `transactions/`.
+//! `cargo xtask runtimes` sets
 //! `PUMPHOUSE_ALL_RUNTIMES`, and its `--write` sets `PUMPHOUSE_WRITE_RUNTIMES`.
 
 #![allow(
@@ -17,8 +18,10 @@ mod handler;
 mod page;
 mod project;
 mod real;
+mod sequence;
 mod servers;
 mod side;
+mod transactions;
 mod verdict;
 
 use std::process::ExitCode;
@@ -36,6 +39,10 @@ fn main() -> ExitCode {
     let runs_all = std::env::var_os("PUMPHOUSE_ALL_RUNTIMES").is_some();
     let projects = Project::list().into_iter().filter(|it| runs_all || it.suite == Suite::Cases);
     let trials = projects.map(|project| Trial::test(project.trial(), move || check(&project)));
+    let with_sql = Project::list_in(&[Suite::Transactions]).into_iter();
+    let trials = trials.chain(with_sql.map(|project| {
+        Trial::test(project.trial(), move || transactions::check(&project, runs_all))
+    }));
 
     let arguments = Arguments::from_args();
     let conclusion = libtest_mimic::run(&arguments, trials.collect());

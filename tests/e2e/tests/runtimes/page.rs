@@ -63,6 +63,7 @@ fn section_of(project: &Project) -> &'static str {
         (Suite::Npm, _) => SECTIONS[3],
         (Suite::Pypi, _) => SECTIONS[4],
         (Suite::Reported, _) => SECTIONS[5],
+        (Suite::Transactions, _) => panic!("the page has no verdicts about transactions"),
     }
 }
 

@@ -12,10 +12,13 @@ pub(crate) enum Suite {
     Npm,
     Pypi,
     Reported,
+    /// One project for each language, whose only case runs the SQL that it gets.
+    Transactions,
 }
 
 impl Suite {
-    const ALL: [Self; 4] = [Self::Cases, Self::Npm, Self::Pypi, Self::Reported];
+    /// The suites whose verdicts are on the page.
+    const ON_PAGE: [Self; 4] = [Self::Cases, Self::Npm, Self::Pypi, Self::Reported];
 
     fn folder(self) -> &'static str {
         match self {
@@ -23,6 +26,7 @@ impl Suite {
             Self::Npm => "npm",
             Self::Pypi => "pypi",
             Self::Reported => "reported",
+            Self::Transactions => "transactions",
         }
     }
 }
@@ -73,8 +77,12 @@ pub(crate) fn sources() -> PathBuf {
 
 impl Project {
     pub(crate) fn list() -> Vec<Self> {
+        Self::list_in(&Suite::ON_PAGE)
+    }
+
+    pub(crate) fn list_in(suites: &[Suite]) -> Vec<Self> {
         let mut projects = Vec::new();
-        for suite in Suite::ALL {
+        for &suite in suites {
             for folder in list_folder(&sources().join(suite.folder())) {
                 let name = folder.file_name().expect("a name").to_string_lossy().into_owned();
                 projects.push(Self { suite, language: Language::of(&folder), name });
@@ -86,7 +94,11 @@ impl Project {
     /// The name of the project's test, for example `python::cases` or `javascript::npm::ajv`.
     pub(crate) fn trial(&self) -> String {
         let suite = format!("{}::{}", self.language.name(), self.suite.folder());
-        if self.suite == Suite::Cases { suite } else { format!("{suite}::{}", self.name) }
+        if matches!(self.suite, Suite::Cases | Suite::Transactions) {
+            suite
+        } else {
+            format!("{suite}::{}", self.name)
+        }
     }
 
     /// Writes a complete project: the cases, and the code that runs them on each side.
@@ -95,6 +107,11 @@ impl Project {
         copy_folder(&sources().join(self.suite.folder()).join(&self.name), folder, &[]);
         if self.language == Language::Go {
             copy_folder(&root().join("guests/go/sdk"), &folder.join("pumphouse"), &[]);
+            // The driver imports the SDK by its module's name, which `pumphouse sdk` replaces too.
+            for file in list_folder(&folder.join("pumphouse/sqldriver")) {
+                let source = fs::read_to_string(&file).expect("a file");
+                fs::write(file, source.replace("\"orders/", "\"cases/")).expect("a file");
+            }
         }
     }
 }

@@ -12,7 +12,9 @@ use std::thread;
 
 use pumphouse_e2e::{BUILD_TIMEOUT, run_within};
 use pumphouse_test_brokers::{install_cpython, install_node};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use tempfile::NamedTempFile;
 
 use crate::project::Language;
@@ -85,6 +87,15 @@ impl RealSide {
         cases
     }
 
+    /// The results of these messages, which all go to one process.
+    pub(crate) fn run_all(&self, messages: &[Value]) -> Vec<String> {
+        let mut worker = Worker::start(&mut self.command());
+        messages
+            .iter()
+            .map(|it| worker.call(it).unwrap_or_else(|error| panic!("{error}")))
+            .collect()
+    }
+
     fn command(&self) -> Command {
         let mut command = Command::new(&self.command[0]);
         command.args(&self.command[1..]).current_dir(&self.folder);
@@ -139,7 +150,7 @@ impl Worker {
         Self { process, answers, errors }
     }
 
-    fn call(&mut self, message: &Message<'_>) -> Result<String, String> {
+    fn call(&mut self, message: &impl Serialize) -> Result<String, String> {
         let line = serde_json::to_string(message).expect("JSON");
         // Ignores errors. If the process has ended, `read_answer` reports that.
         let _ = writeln!(self.process.stdin.as_ref().expect("a pipe"), "{line}");

@@ -11,6 +11,8 @@ pool.on("connect", (client) => client.query("SET application_name = 'prepared'")
 /** The name from the previous call of `note`. If it is set, the instance was reused. */
 let previous;
 
+const notify = (status) => fetch(`${process.env.HTTPBIN_URL}/status/${status}`, { method: "POST" });
+
 async function note(name) {
   await pool.query("INSERT INTO calls VALUES ($1, current_setting('application_name'), $2)", [name, previous]);
   previous = name;
@@ -47,8 +49,40 @@ export const callJobs = {
 
   async commits() {
     await pool.query("CREATE TABLE attempts (name text PRIMARY KEY)");
-    await pool.query("INSERT INTO attempts VALUES ('failed')");
+    await pool.query("BEGIN; INSERT INTO attempts VALUES ('failed'); COMMIT");
     throw new Error("on purpose");
+  },
+
+  async plain() {
+    await pool.query("CREATE TABLE plain ()");
+    await notify(200);
+    throw new Error("on purpose");
+  },
+
+  async charges() {
+    await pool.query("BEGIN; CREATE TABLE claims (); COMMIT");
+    await notify(200);
+    throw new Error("on purpose");
+  },
+
+  async refused() {
+    await notify(200);
+    await pool.query("BEGIN; CREATE TABLE claims (); COMMIT");
+    await fetch(`${process.env.HTTPBIN_URL}/get`);
+    await notify(503);
+    throw new Error("on purpose");
+  },
+
+  async servers() {
+    const [primary, replica] = ["eu", "us"].map((host) => new Pool({ host, database: "shop" }));
+    await primary.query("CREATE TABLE sales (n int)");
+    await replica.query("SELECT count(*) FROM sales");
+    console.log("the replica has answered");
+    await replica.query("WITH new AS (INSERT INTO sales VALUES (1) RETURNING n) TABLE new").catch(() => {});
+  },
+
+  async databases() {
+    await Promise.allSettled(["eu", "us"].map((name) => new Pool(`postgres://eu/${name}`).query("SELECT 1")));
   },
 
   /** Runs after `commits`, once the handler is configured to commit its own transactions. */

@@ -99,7 +99,7 @@ async function useTransactions() {
     [error.code, error.constraint, error.detail],
     ["23505", "accounts_pkey", "Key (name)=(a) already exists."],
   );
-  await assert.rejects(client.query("COMMIT"), /was rolled back/);
+  await assert.rejects(client.query("COMMIT"), /were rolled back/);
 
   await client.query("begin read only;");
   await assert.rejects(insert(client, "c"), { code: "25006" });
@@ -183,9 +183,9 @@ async function warnAboutMissingParts() {
   const [warn, warnings] = [console.warn, []];
   console.warn = (text) => warnings.push(text);
   assert.equal(new Client().processID ?? new Client().processID, undefined);
-  await new Pool({ maxUses: 1 }).query("SELECT set_config('app.' || 'name', '', true)");
+  await new Pool({ maxUses: 1 }).query("SELECT 1");
   console.warn = warn;
-  assert.match(warnings.join("\n"), /^client.processID.*\n.*maxUses.*\nset_config.*$/);
+  assert.match(warnings.join("\n"), /^client.processID.*\n.*maxUses.*$/);
 }
 
 export const sqlJobs = {
@@ -210,17 +210,15 @@ export const sqlJobs = {
       const committed = kysely.transaction().execute((trx) => add(trx, "committed"));
       await Promise.all([assert.rejects(undone, /undo/), committed, sleep(1).then(() => add(kysely, "plain"))]);
 
-      await assert.rejects(
-        kysely.transaction().execute(() => add(kysely, "stuck")),
-        /`trx`, not `db`/,
-      );
+      // The transaction waits for a statement on another connection.
+      await kysely.transaction().execute(() => add(kysely, "second"));
 
       const rows = await kysely.selectFrom("accounts").select(["name", "cents"]).orderBy("name").execute();
       assert.deepEqual(
         rows,
-        ["committed", "plain"].map((name) => ({ name, cents: String(LARGE) })),
+        ["committed", "plain", "second"].map((name) => ({ name, cents: String(LARGE) })),
       );
-      assert.equal((await kysely.deleteFrom("accounts").executeTakeFirst()).numDeletedRows, 2n);
+      assert.equal((await kysely.deleteFrom("accounts").executeTakeFirst()).numDeletedRows, 3n);
     }),
 
   "drizzle-orm": () =>

@@ -142,7 +142,7 @@ def errors(db):
     error = caught.exception
     assert (type(error), error.pgcode, error.diag.constraint_name) == (sql.errors.UniqueViolation, "23505", "only_once")
 
-    with raises(sql.InternalError, "call rollback"):
+    with raises(sql.InternalError, "roll it back"):
         numbers(db)
     with raises(sql.InternalError, "changes were rolled back"):
         db.commit()

@@ -45,7 +45,9 @@ def first_call():
         ask(DB.cursor(), "set_config('app.also_kept', %s, false)", "4")
     DB.cursor().execute("SET app.kept = 3")
     DB.rollback()
-    DB.cursor().execute("INSERT INTO items VALUES (1)")  # without commit()
+    DB.cursor().execute("INSERT INTO items VALUES (1)")
+    DB.commit()
+    numbers(DB.cursor())  # without commit()
 
 
 def second_call():
@@ -99,8 +101,8 @@ def quoting(cursor):
         with raises(psycopg2.NotSupportedError, f"can't change {name}"):
             cursor.execute(f"SET {name} = {value}")
 
-        # The driver can't detect a change through `set_config`, so quoting must stay safe even then.
-        ask(cursor, "set_config(%s, %s, true)", name, value)
+        # The host can't refuse a change with a computed name, so quoting must stay safe even then.
+        ask(cursor, "set_config(lower(%s), %s, true)", name, value)
         for text in ATTACKS:
             assert bytes(ask(cursor, "convert_to(%s, 'UTF8')", text)) == text.encode(), (name, text)
         assert bytes(ask(cursor, "%s", b"AB")) == b"AB"
@@ -184,17 +186,13 @@ def settings(cursor):
             cursor.execute(statement)
         assert ask(cursor, "current_setting('statement_timeout')") == "1min", statement
 
-    other = psycopg2.connect(**ADDRESS, dbname="orders")
+    other = psycopg2.connect("postgresql://db.example.com/orders")
     with other:
         other.cursor().execute("SET SCHEMA 'archive'")
-    with raises(psycopg2.NotSupportedError, "same search_path"):
-        numbers(cursor)
-    with other:
-        other.cursor().execute("RESET search_path")
     assert numbers(cursor) == []
+    assert ask(other.cursor(), "current_setting('search_path') || current_setting('statement_timeout')") == "archive0"
+    other.close()
 
-    with raises(psycopg2.NotSupportedError, "orders and archive"):
-        numbers(psycopg2.connect(**ADDRESS, dbname="archive").cursor())
     with raises(psycopg2.NotSupportedError, "default_transaction_isolation"):
         cursor.execute("SET default_transaction_isolation = serializable")
 
@@ -202,10 +200,8 @@ def settings(cursor):
 def refusals(cursor):
     with raises(psycopg2.NotSupportedError, "execute_values"):
         cursor.copy_expert("COPY items FROM STDIN", None)
-    with raises(psycopg2.NotSupportedError, "same `options`"):
-        numbers(psycopg2.connect("postgresql://db.example.com/orders").cursor())
 
     strict = psycopg2.connect(**ADDRESS)
     strict.set_session(extensions.ISOLATION_LEVEL_SERIALIZABLE)
-    with raises(psycopg2.NotSupportedError, "SERIALIZABLE"):
+    with raises(psycopg2.NotSupportedError, "serializable"):
         numbers(strict.cursor())

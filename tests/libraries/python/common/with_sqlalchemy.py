@@ -104,9 +104,9 @@ def core():
 
 
 def abandoned_session():
-    Session(engine).execute(insert(Order).values(name="d"))
+    Session(engine).execute(sa.select(Order))
     gc.collect()
-    assert engine.pool.checkedout() == 1 and "d" in names()
+    assert engine.pool.checkedout() == 1 and names() == ["a", "b", "c"]
 
 
 def reflection():

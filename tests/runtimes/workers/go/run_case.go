@@ -1,13 +1,18 @@
 // Finds and runs a project's test cases, both for the Pumphouse handler and for the ordinary program.
 package main
 
-import "fmt"
+import (
+	"encoding/json"
+	"fmt"
+)
 
 // Message is what a case gets. tests/runtimes/README.md describes the fields.
 type Message struct {
 	Case    string `json:"case"`
 	Number  int    `json:"number"`
 	Effects string `json:"effects"`
+	// Input is set only in the comparison of transactions.
+	Input json.RawMessage `json:"input,omitempty"`
 }
 
 // Cases maps the names of cases to their functions. A case panics if something fails unexpectedly.

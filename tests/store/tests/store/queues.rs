@@ -1,8 +1,10 @@
 //! Tests the host's own queues.
 
+use pumphouse_contract::ports::{UnsentKey, UnsentStore};
 use pumphouse_contract::{HeaderValue, Headers, Message, Timestamp};
 use pumphouse_store::Store;
 use pumphouse_store::queues::{MAX_PAGE_BYTES, MAX_QUEUED_BYTES, QueueName};
+use pumphouse_store::unsent::QueuedUnsent;
 
 use crate::common::Hosts;
 
@@ -10,6 +12,7 @@ on_every_store![
     a_message_comes_back_as_it_was_until_its_tenant_removes_it,
     a_full_tenant_leaves_room_for_others_and_gets_room_back,
     a_page_of_large_messages_is_short,
+    t_7_unsent_messages_are_kept_apart_from_dead_letters,
 ];
 
 pub(crate) fn queue(tenant: &str, subscription: &str) -> QueueName {
@@ -83,4 +86,20 @@ async fn a_page_of_large_messages_is_short(hosts: Hosts) {
     let large = ["1", "2"].map(|id| message(id, 1, MAX_PAGE_BYTES as usize)).into();
     hosts.a.queues.push(queue("acme", "orders"), large, MAX_QUEUED_BYTES).await.unwrap();
     assert_eq!(read(&hosts.b, "acme").await.len(), 1);
+}
+
+async fn t_7_unsent_messages_are_kept_apart_from_dead_letters(hosts: Hosts) {
+    let [a, b] = [&hosts.a, &hosts.b].map(|store| QueuedUnsent(store.queues.clone()));
+    let key = UnsentKey::new("acme/orders", "1", b"body");
+    assert_eq!(key.id, "dbed034f499a6ae805cfe3e8ce852312372725a32d6ea89876026da664a2ce90");
+
+    for messages in ["three", "two"] {
+        a.save(&key, messages.into()).await.unwrap();
+        assert_eq!(b.load(&key).await.unwrap(), Some(messages.into()));
+    }
+    assert_eq!(b.load(&UnsentKey::new("acme/orders", "1", b"other")).await.unwrap(), None);
+    assert_eq!(read(&hosts.b, "acme").await, []);
+
+    b.remove(&key).await.unwrap();
+    assert_eq!((a.load(&key).await.unwrap(), depths(&hosts.a).await), (None, vec![]));
 }

@@ -2,47 +2,26 @@
 
 A `Connection` has no resources in the host, so creating one costs nothing, and it still works in later calls.
 
-The host has the real connection, with one transaction for the whole call. So BEGIN, COMMIT and ROLLBACK must not reach
-the server. A connection recognizes them, and savepoints.py imitates their effect. Only with
-`grants.database.transactions = "manual"` do they reach the server, through manual.py.
+The host has the real connection, and the rules for transactions and savepoints. See wit/internal/sql.wit.
 """
 
 import json
 import logging
-import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import contextmanager
+from itertools import count
 from typing import Any
 
 import pumphouse
 
-from . import manual
+from . import errors
 from .cursor import Cursor, tuple_row
-from .errors import Error, InterfaceError, NotSupportedError
+from .errors import Error, InterfaceError
 from .parameters import Parameter
-from .savepoints import Transaction
-from .settings import SPACE
 
 log = logging.getLogger("pumphouse.sql")
 
-#: A plain name, or one in double quotes.
-_NAME = r'(?:\w+|"(?:[^"]|"")+")'
-
-#: The statements that we don't send, because they control a transaction. A form that this pattern doesn't match reaches
-#: the host, which refuses it if it would end the call's real transaction.
-CONTROL = re.compile(
-    rf"""{SPACE} (?:
-        (?P<begin> BEGIN (?:\s+WORK|\s+TRANSACTION)? | START\s+TRANSACTION ) (?P<modes>\s+\w[\w\s,]*)?
-      | (?: (?P<commit>COMMIT|END) | (?P<rollback>ROLLBACK|ABORT) ) (?:\s+WORK|\s+TRANSACTION)?
-        (?: \s+AND\s+NO\s+CHAIN | (?P<chain>\s+AND\s+CHAIN) )?
-      | SAVEPOINT \s+ (?P<savepoint>{_NAME})
-      | RELEASE (?:\s+SAVEPOINT)? \s+ (?P<release>{_NAME})
-      | ROLLBACK (?:\s+WORK|\s+TRANSACTION)? \s+TO (?:\s+SAVEPOINT)? \s+ (?P<rollback_to>{_NAME})
-    ) {SPACE} (?:;{SPACE})?""",
-    re.IGNORECASE | re.VERBOSE | re.DOTALL,
-)
-#: The options of BEGIN that we can accept, because the call's transaction has them anyway.
-DEFAULT_MODES = re.compile(r"(?:[\s,]|ISOLATION\s+LEVEL\s+READ\s+COMMITTED|READ\s+WRITE)*", re.IGNORECASE)
+IDS = count()
 
 #: The name of the savepoint of `Connection.transaction`.
 BLOCK = "pumphouse_block"
@@ -63,7 +42,10 @@ class Connection:
         self.row_factory = row_factory
         self.json_loads = json_loads
         self.closed = False
-        self._transaction: Transaction | manual.Transaction | None = None
+        self._id = next(IDS)
+        #: The server, the database and the `options` that the program has named.
+        self._address = ("", "", "")
+        self._settings = ""
 
     def __enter__(self) -> "Connection":
         return self
@@ -85,21 +67,19 @@ class Connection:
     def commit(self):
         """Protects the changes from a later rollback(). Unless transactions are manual, they still need an Ack()."""
         self._check_open()
-        if transaction := self._open_transaction():
-            transaction.commit()
+        if self._is_in_transaction():
+            self._run("COMMIT")
 
     def rollback(self):
         """Undoes this call's statements since the last commit(). Doesn't undo publish()."""
         self._check_open()
-        if transaction := self._open_transaction():
-            transaction.roll_back()
+        if self._is_in_transaction():
+            self._run("ROLLBACK")
 
     def close(self):
         """Rolls back, as PEP 249 requires."""
-        if transaction := self._open_transaction():
-            if transaction.has_changes:
-                log.warning("connection closed without commit(); its changes are rolled back")
-            self.rollback()
+        if self._is_in_transaction() and self._run("ROLLBACK")[0].row_count:
+            log.warning("connection closed without commit(); its changes are rolled back")
         self.closed = True
 
     @contextmanager
@@ -108,18 +88,18 @@ class Connection:
         self._check_open()
         if pumphouse._host.is_test:
             yield
-        elif not (transaction := self._open_transaction()):
-            self._begin()
+        elif not self._is_in_transaction():
+            self._run("BEGIN")
             with self:
                 yield
         else:
-            transaction.add_savepoint(BLOCK)
+            self._run(f"SAVEPOINT {BLOCK}")
             try:
                 yield
-                transaction.release(BLOCK)
+                self._run(f"RELEASE {BLOCK}")
             except BaseException:
-                if transaction.is_open:
-                    self._undo_after_error(lambda: (transaction.roll_back_to(BLOCK), transaction.release(BLOCK)))
+                if self._is_in_transaction():
+                    self._undo_after_error(lambda: self._run(f"ROLLBACK TO {BLOCK}; RELEASE {BLOCK}", is_script=True))
                 raise
 
     def _undo_after_error(self, undo: Callable):
@@ -134,66 +114,35 @@ class Connection:
                 log.warning("rollback failed: %s", error)
 
     def _abandon(self):
-        """Forgets the open transaction without ending it, so that the end of the call decides about its changes."""
-        self._transaction = None
+        """Leaves the open transaction without ending it, so that the end of the call decides about its changes."""
+        self._id = next(IDS)
 
     def _check_open(self):
         if self.closed:
             raise InterfaceError("the connection is closed")
 
+    def _status(self) -> str:
+        """Background work sees no open transaction, so it can neither join nor end that of the current message."""
+        host = pumphouse._host
+        return "IDLE" if host.is_test or not host.is_in_call else host.connection_status(self._id)
+
     def _is_in_transaction(self) -> bool:
-        return self._open_transaction() is not None
+        return self._status() != "IDLE"
 
-    def _open_transaction(self) -> Transaction | manual.Transaction | None:
-        return self._transaction if self._transaction and self._transaction.is_open else None
+    def _run(self, text: str, parameters: Sequence[Parameter] = (), is_script: bool = False) -> list:
+        """Returns the host's result for each statement."""
+        host = pumphouse._host
+        if not host.is_in_call:
+            raise InterfaceError(
+                "statements can't run while the handler is imported, or in background work; run them in its function"
+            )
 
-    def _begin(self) -> Transaction | manual.Transaction:
-        if not (transaction := self._open_transaction()):
-            transaction = self._transaction = manual.Transaction() if manual.is_enabled() else Transaction()
-        return transaction
-
-    def _run(self, statement: str, parameters: list[Parameter]):
-        """Returns the host's result, or None if we have imitated the statement."""
-        match = CONTROL.fullmatch(statement)
-        if manual.is_enabled():
-            if not (transaction := self._open_transaction()):
-                transaction = self._transaction = manual.Transaction(self.autocommit)
-            elif match and match["commit"] and not match["chain"]:
-                # psycopg commits by sending COMMIT as a statement. After any failed statement, the host would answer
-                # that COMMIT with an error. So we call `commit` instead, which raises only if changes are lost.
-                self.commit()
-                return None
-            return transaction.run(statement, parameters)
-
-        if match:
-            self._control(match)
-            return None
-        if self.autocommit and not self._is_in_transaction():
-            with self:
-                return self._begin().run(statement, parameters)
-        return self._begin().run(statement, parameters)
-
-    def _control(self, match: re.Match):
-        if not DEFAULT_MODES.fullmatch(match["modes"] or ""):
-            raise NotSupportedError(f"can't apply `{match['modes'].strip()}`: the call's transaction has already begun")
-
-        if match["commit"]:
-            self.commit()
-        elif match["rollback"]:
-            self.rollback()
-        elif match["savepoint"]:
-            self._begin().add_savepoint(unquote(match["savepoint"]))
-        elif match["release"]:
-            self._begin().release(unquote(match["release"]))
-        elif match["rollback_to"]:
-            self._begin().roll_back_to(unquote(match["rollback_to"]))
-
-        if match["begin"] or match["chain"]:
-            self._begin()
-
-
-def unquote(name: str) -> str:
-    return name[1:-1] if name.startswith('"') else name.lower()
+        connection = (self._id, *self._address, self._settings)
+        reply = host.run_sql(connection, self.autocommit, text, parameters, is_script)
+        self._settings = reply.settings
+        if reply.error:
+            raise errors.from_host(reply.error)
+        return reply.results
 
 
 def connect(

@@ -73,11 +73,13 @@ class Cursor:
 
         if pumphouse._host.is_test:
             self._execute_for_test(query, params)
-        elif result := self.connection._run(statement, parameters):
-            self.rowcount = result.row_count if result.command in COUNTING else -1
-            if result.columns:
-                columns = [Column(it.name, it.type_oid) for it in result.columns]
-                self._set_rows(columns, decode_rows(result.columns, result.rows, self.connection.json_loads))
+            return self
+
+        [result] = self.connection._run(statement, parameters)
+        self.rowcount = result.row_count if result.command in COUNTING else -1
+        if result.columns:
+            columns = [Column(it.name, it.type_oid) for it in result.columns]
+            self._set_rows(columns, decode_rows(result.columns, result.rows, self.connection.json_loads))
         return self
 
     def executemany(self, query: str, params_seq: Iterable):

@@ -36,7 +36,7 @@ const LOST: &str = "the connection that delivered it has ended";
 /// Describes what a source on this queue can do. `queue` has the settings that the server has
 /// reported, if any. They take priority over `spec`.
 pub(crate) fn capabilities(spec: &SourceSpec, queue: Option<&Queue>) -> Capabilities {
-    let Constraints { kind, max_delay, .. } = Constraints::new(queue, spec);
+    let Constraints { kind, max_delay, copies_retries, .. } = Constraints::new(queue, spec);
     Capabilities {
         system: SYSTEM,
         receive_batch: MAX_BATCH,
@@ -49,7 +49,7 @@ pub(crate) fn capabilities(spec: &SourceSpec, queue: Option<&Queue>) -> Capabili
         // A lost connection counts as a delivery for all messages that RabbitMQ had assigned to it,
         // even for those that never reached the host.
         counter: Counter::Approximate,
-        count_advances: kind == Kind::Quorum || spec.republish,
+        count_advances: kind == Kind::Quorum || copies_retries,
         ordering: Ordering::None,
         batch_may_share_key: false,
     }

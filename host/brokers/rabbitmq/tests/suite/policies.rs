@@ -66,6 +66,25 @@ async fn c_12_only_a_rejection_goes_to_the_dead_letter_exchange() {
 }
 
 #[tokio::test]
+async fn s_8_a_retry_outlasts_the_time_to_live_and_is_counted() {
+    let server = server().await;
+    for kind in ["quorum", "classic"] {
+        let mut setup =
+            Setup::new(&server, &format!("source.rabbitmq.kind = '{kind}'\nmax_deliveries = 3"));
+        setup.stated_limit = (kind == "quorum").then_some(20);
+        let arguments = json!({ "x-queue-type": kind, "x-message-ttl": 5_000 });
+        server.create_queue(&setup.queue, &arguments).await.unwrap();
+        let source = setup.connect().await.source().await;
+
+        // This sender sets neither a timestamp nor an id.
+        server.pika(&format!("channel.basic_publish('', '{}', 'a')", setup.queue)).await.unwrap();
+        release(&*source, &next(&*source).await, Duration::from_secs(6)).await;
+        let retry = next(&*source).await;
+        assert_eq!((body(&retry), count(&retry)), ("a", 1), "{kind}");
+    }
+}
+
+#[tokio::test]
 async fn a_created_queue_keeps_and_reports_what_an_unseen_policy_drops() {
     let server = server().await;
     let setup = Setup::new(&server, "max_deliveries = 10");

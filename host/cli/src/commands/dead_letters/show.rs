@@ -52,7 +52,7 @@ pub(super) fn hints(destination: &DestinationCount, was_read: bool) -> Vec<Strin
         let missing = count(*missing);
         return vec![match name.strip_prefix("store ") {
             Some(tenant) => format!(
-                "note: the store keeps {missing} of the removed tenant {tenant}; to reach them, add `[tenants.{tenant}]` to the configuration, or delete them with `pumphouse tenants erase {tenant}`"
+                "note: the store keeps {missing} of the tenant {tenant}, which this host's configuration doesn't have; to reach them, add `[tenants.{tenant}]` or ask a host that has it; if it was removed, you can delete them with `pumphouse tenants erase {tenant}`"
             ),
             None => format!(
                 "note: the index has copies of {missing} from {name}, which this host's configuration doesn't name; ask a host that has it, or select them with --missing"

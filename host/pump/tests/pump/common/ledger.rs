@@ -14,9 +14,9 @@ use pumphouse_contract::ports::{
     Begun, BegunBatch, BoxFuture, Call, CommitError, Database, DatabaseUnavailable, Depth, Handler,
     Interruption, Invocation, LockWait, Mark, PublishError, QueryResult, Queryable,
     RunawayStatement, RunningCanary, Sink, SqlError, Statement, StoredMark, Transaction,
-    TransactionMode, Version,
+    TransactionMode, UnsentKey, UnsentStore, Version,
 };
-use pumphouse_contract::store::IdHash;
+use pumphouse_contract::store::{IdHash, StoreResult};
 use pumphouse_contract::{
     CallReport, Fault, FaultKind, Message, Outcome, Outgoing, Reason, Rejection,
 };
@@ -80,6 +80,8 @@ pub struct Records {
     pub publishes: VecDeque<Publish>,
     pub is_database_away: bool,
     pub is_destination_away: bool,
+    /// Whether each call commits, and then makes an HTTP write.
+    pub writes_after_commit: bool,
     /// Replaces the three messages of each call.
     pub messages: Option<Vec<(&'static str, Outgoing)>>,
 
@@ -102,6 +104,8 @@ pub struct Records {
     /// The messages that have arrived at the destination. Each body has the call's number and the
     /// message's position in the call, as in `0 2`.
     pub sent: Vec<Outgoing>,
+    /// What the host's store keeps for a redrive, by the key's id.
+    pub unsent: BTreeMap<String, Bytes>,
 }
 
 impl Records {
@@ -156,6 +160,7 @@ impl Ledger {
         grants.destinations.insert("events".into(), Arc::new(self.clone()));
         if matches!(has, Has::Database | Has::MarksInDatabase) {
             grants.database = Some(Arc::new(self.clone()));
+            grants.unsent = Some(Arc::new(self.clone()));
         }
         match has {
             Has::MarksInStore | Has::MarksInDatabase => setup.with_deduplication(),
@@ -205,7 +210,7 @@ impl Ledger {
         let is_slow = matches!(ending, Ending::Slow | Ending::SlowCommit);
         sleep(if is_slow { SLOW_CALL } else { STEP }).await;
 
-        match ending {
+        let report = match ending {
             Ending::Deadline | Ending::Silence => {
                 self.records().is_database_away |= ending == Ending::Silence;
                 CallReport::fault(Fault::new(FaultKind::Deadline, "too late"))
@@ -230,7 +235,24 @@ impl Ledger {
                 CallReport::fault(Fault::new(FaultKind::Trap, "boom"))
             }
             _ => CallReport::outcome(Outcome::Ack),
-        }
+        };
+        CallReport { has_write_after_commit: self.records().writes_after_commit, ..report }
+    }
+}
+
+impl UnsentStore for Ledger {
+    fn load<'a>(&'a self, key: &'a UnsentKey) -> StoreResult<'a, Option<Bytes>> {
+        Box::pin(async { Ok(self.records().unsent.get(&key.id).cloned()) })
+    }
+
+    fn save<'a>(&'a self, key: &'a UnsentKey, messages: Bytes) -> StoreResult<'a, ()> {
+        self.records().unsent.insert(key.id.clone(), messages);
+        Box::pin(async { Ok(()) })
+    }
+
+    fn remove<'a>(&'a self, key: &'a UnsentKey) -> StoreResult<'a, ()> {
+        self.records().unsent.remove(&key.id);
+        Box::pin(async { Ok(()) })
     }
 }
 

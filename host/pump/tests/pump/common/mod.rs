@@ -234,7 +234,7 @@ pub fn setup(capabilities: Capabilities, concurrency: usize, handler: FakeHandle
             events.clone(),
         )],
         routing: Routing::default(),
-        sinks: Sinks { dead_letter: Some(dead_letter.clone()), invalid_message: None },
+        sinks: Sinks { dead_letter: Some(dead_letter.clone()), ..Sinks::default() },
         limits: Vec::new(),
         rate_limiters: Vec::new(),
         on_hold: None,

@@ -146,6 +146,7 @@ pub(crate) struct CallLog {
     caller: Span,
     usage: Mutex<LogUsage>,
     has_commit: AtomicBool,
+    has_write_after_commit: AtomicBool,
     last_server_failure: Mutex<Option<String>>,
 }
 
@@ -181,6 +182,9 @@ impl CallLog {
             LogEntry::BackgroundFailure(error) => self.version.report_as(Author::Handler, &error),
             LogEntry::Request(request) => self.write_request(request),
             LogEntry::Commit => self.has_commit.store(true, Ordering::Relaxed),
+            LogEntry::WriteAfterCommit => {
+                self.has_write_after_commit.store(true, Ordering::Relaxed)
+            }
         }
     }
 
@@ -201,6 +205,7 @@ impl CallLog {
             caller: Span::current(),
             usage: Mutex::default(),
             has_commit: false.into(),
+            has_write_after_commit: false.into(),
             last_server_failure: Mutex::default(),
         }
     }
@@ -237,6 +242,10 @@ impl CallLog {
         let line = self.to_line(LogLevel::Warn, escape(&fault.detail, MAX_LINE_BYTES));
         let backtrace = fault.frames_to_show().to_vec();
         self.keep(LogLine { fault: Some(fault.kind.label()), backtrace, ..line });
+    }
+
+    pub(crate) fn has_write_after_commit(&self) -> bool {
+        self.has_write_after_commit.load(Ordering::Relaxed)
     }
 
     /// Call this if the call's transaction is rolled back. A handler's own commit takes effect only

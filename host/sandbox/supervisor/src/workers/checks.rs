@@ -375,6 +375,7 @@ pub fn check_answer(answer: Answer, messages: usize, elapsed: Duration) -> Batch
         output: escape_lines(&answer.output),
         hold,
         was_aborted: false,
+        has_write_after_commit: false,
     }
 }
 

@@ -5,7 +5,7 @@ use wasmtime::component::Linker;
 
 use super::{
     Capability, background, cloud_event, config, filesystem, http, lambda, logging, native,
-    publisher, secrets, sql, subscription, tcp, wasi,
+    publisher, secrets, sql, sql_session, subscription, tcp, wasi,
 };
 use crate::guest::Guest;
 
@@ -23,6 +23,7 @@ const ALL: &[Capability] = &[
     publisher::CAPABILITY,
     publisher::FOR_BATCHES,
     sql::CAPABILITY,
+    sql_session::CAPABILITY,
     subscription::CAPABILITY,
     background::CAPABILITY,
     lambda::CAPABILITY,
@@ -53,8 +54,13 @@ mod tests {
     const PUBLIC_WORLDS: &str = include_str!("../../../../../wit/deps/pumphouse-worlds.wit");
 
     /// The packages in `wit/internal`.
-    const INTERNAL: [&str; 4] =
-        ["pumphouse:aws", "pumphouse:google", "pumphouse:native", "pumphouse:requests"];
+    const INTERNAL: [&str; 5] = [
+        "pumphouse:aws",
+        "pumphouse:google",
+        "pumphouse:native",
+        "pumphouse:requests",
+        "pumphouse:sql",
+    ];
 
     #[test]
     fn the_world_full_lists_exactly_the_public_capabilities() {

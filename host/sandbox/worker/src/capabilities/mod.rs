@@ -17,6 +17,7 @@ mod native;
 mod publisher;
 mod secrets;
 mod sql;
+mod sql_session;
 mod subscription;
 mod tcp;
 mod wasi;

@@ -141,6 +141,11 @@ fn report(
     if let Some(http) = &guest.http {
         http.take_message_requests().apply_to(&mut result);
     }
+    if let Some(failure) = guest.sql.as_ref().and_then(|session| session.failure())
+        && result.as_ref().is_ok_and(|outcomes| outcomes.contains(&Outcome::Ack))
+    {
+        result = Err(Fault::new(FaultKind::Error, &failure.message));
+    }
     redactor.redact_result(&mut result);
 
     guest.log.finish();
@@ -153,6 +158,7 @@ fn report(
         output: guest.log.take_output(),
         hold: guest.hold,
         was_aborted: false,
+        has_write_after_commit: false,
     }
 }
 

@@ -83,7 +83,11 @@ impl Instance {
         };
         *instantiation_time = Some(start.elapsed());
         self.calls = self.calls.saturating_add(1);
-        component.call(functions, &mut self.store, batch).await
+        let outcomes = component.call(functions, &mut self.store, batch).await?;
+        if outcomes.contains(&Outcome::Ack) {
+            self.store.data_mut().check_sql_before_ack().await;
+        }
+        Ok(outcomes)
     }
 
     /// Starts the component without a message. The instance can't be called afterwards.

@@ -46,6 +46,8 @@ struct GuestOutput {
     /// All bytes that the guest logged or printed, including dropped ones.
     written_bytes: u64,
     has_reported_commit: bool,
+    /// Whether the guest has committed SQL with a statement, and has made no HTTP write since.
+    awaits_write: bool,
     has_missed_grant: bool,
     last_critical: Option<String>,
     sink: Arc<dyn LogSink>,
@@ -118,6 +120,13 @@ impl GuestLog {
         if !std::mem::replace(&mut state.has_reported_commit, true) {
             state.sink.write(LogEntry::Commit);
         }
+    }
+
+    /// Like [`Self::report_commit`], for a commit that the program has asked for. Other drivers
+    /// also report their plain statements.
+    pub(crate) fn report_own_commit(&self) {
+        self.report_commit();
+        self.state.lock().awaits_write = true;
     }
 
     /// Handles bytes that the guest prints.
@@ -210,6 +219,13 @@ impl RequestLog for GuestLog {
         self.state.lock().sink.write(LogEntry::ServerFailed { server, failure });
     }
 
+    fn log_write(&self) {
+        let mut state = self.state.lock();
+        if std::mem::take(&mut state.awaits_write) {
+            state.sink.write(LogEntry::WriteAfterCommit);
+        }
+    }
+
     fn logs_requests(&self) -> bool {
         self.state.lock().sink.logs_requests()
     }
@@ -227,6 +243,7 @@ impl GuestOutput {
             partial_lines: Default::default(),
             written_bytes: 0,
             has_reported_commit: false,
+            awaits_write: false,
             has_missed_grant: false,
             last_critical: None,
             sink,

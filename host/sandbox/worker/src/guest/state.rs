@@ -9,6 +9,7 @@ use pumphouse_contract::ports::{Batch, Effects, Invocation};
 use pumphouse_outbound::tcp::{TcpConnections, TcpDialer};
 use pumphouse_outbound::{HttpState, OpenRequests};
 use pumphouse_protocol::{MAX_RESULT_BYTES, Profile};
+use pumphouse_session::Session;
 use wasmtime::component::ResourceTable;
 use wasmtime::{Engine, Store, UpdateDeadline};
 use wasmtime_wasi::WasiCtx;
@@ -63,6 +64,8 @@ pub(crate) struct Guest {
     pub(crate) requests: Arc<OpenRequests>,
     pub(crate) tcp: Arc<TcpConnections>,
     pub(crate) tcp_dialer: Arc<dyn TcpDialer>,
+    /// The connections of its database drivers. Created at the first use.
+    pub(crate) sql: Option<Box<Session>>,
     /// Created at the first use. The temporary files stay for the next message.
     pub(crate) files: Option<Box<FileSystem>>,
     pub(crate) table: ResourceTable,
@@ -116,6 +119,7 @@ impl Guest {
             requests: Arc::default(),
             tcp: Arc::new(TcpConnections::new(services.tcp.clone(), log.clone())),
             tcp_dialer,
+            sql: None,
             files: None,
             table: ResourceTable::new(),
             message_bytes: 0,
@@ -164,6 +168,9 @@ impl Guest {
     pub(crate) fn end_call(&mut self) {
         self.batch =
             Invocation { effects: Effects::default(), ..self.batch.first().clone() }.into();
+        if let Some(session) = &mut self.sql {
+            session.end_call();
+        }
         if self.http.take().is_some() {
             self.requests.count_handles(&mut self.table);
         }

@@ -3,13 +3,14 @@
 
 use std::path::{Path, PathBuf};
 
+use bytes::Bytes;
 use pumphouse_contract::Message;
 use pumphouse_contract::store::StoreResult;
 use pumphouse_disk::Schema;
 use pumphouse_store::dead_letters::{room_in_share, stored_size};
 use pumphouse_store::envelope;
 use pumphouse_store::queues::{MAX_PAGE_BYTES, QueueDepth, QueueName, QueuedMessage, StoreQueues};
-use rusqlite::{Result, Row, ffi, params};
+use rusqlite::{OptionalExtension, Result, Row, ffi, params};
 
 use crate::connection::{sqlite_error, truncate_log};
 use crate::lazy::LazyDatabase;
@@ -103,6 +104,18 @@ impl StoreQueues for SqliteQueues {
             }
             Ok(page)
         })
+    }
+
+    fn body(&self, id: String) -> StoreResult<'_, Option<Bytes>> {
+        self.database.run(move |sql| {
+            let mut select = sql.prepare_cached("SELECT body FROM messages WHERE id = ?")?;
+            select.query_row([id], |row| row.get::<_, Vec<u8>>(0).map(Bytes::from)).optional()
+        })
+    }
+
+    fn replace_body(&self, id: String, body: Bytes) -> StoreResult<'_, bool> {
+        let update = "UPDATE messages SET body = ? WHERE id = ?";
+        self.database.run(move |sql| Ok(sql.execute(update, (&*body, id))? > 0))
     }
 
     fn remove(&self, tenant: String, ids: Vec<String>) -> StoreResult<'_, ()> {

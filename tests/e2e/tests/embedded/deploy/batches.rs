@@ -39,7 +39,7 @@ fn only_a_rollback_activates_a_version_that_takes_no_batches() {
 
     let (mut tail, shown) = start_tail(&env, &host);
     let ids = env.publish_all("work", &[], &[done(), reject_until_redriven(&done())]);
-    host.wait_until(TIMEOUT, "the tail", || ids.iter().all(|id| shown().contains(id)));
+    host.wait_until(TIMEOUT, "the tail", || shown().matches("batch of 2").count() == ids.len());
     assert_line(&shown(), &[&ids[0], "batch of 2 ack"]);
     assert_line(&shown(), &[&ids[1], "batch of 2 reject"]);
 

@@ -44,8 +44,9 @@ fn handlers_in_rust_go_and_c_use_sql() {
         ("c", "sql", "passed", both),
         ("go", "sql", "passed", both),
         ("go", "stale", "passed", &["kept"]),
-        ("go", "open", "returned with an open SQL transaction", &[]),
-        ("go", "overlap", "also undid changes outside of its sql.Tx", &[]),
+        ("go", "open", "answered inside a transaction", &[]),
+        ("go", "outside", "passed", &["kept"]),
+        ("go", "overlap", "would also undo the later work of another connection", &[]),
         ("go", "error", "division by zero (SQLSTATE 22012)", &[]),
     ] {
         let result = run_check(&env, &host, language, check);
@@ -53,9 +54,9 @@ fn handlers_in_rust_go_and_c_use_sql() {
         assert_eq!(take_notes(), expected_notes, "{language} {check}");
     }
 
-    // In the checks `overlap` and `error`, the handler writes outside a `sql.Tx` and then fails.
-    // The write looks committed to the handler, but the host rolls back the whole call. The host
-    // must warn about that only once.
+    // In the check `error`, the handler commits a `sql.Tx` and then fails. The host rolls back the
+    // whole call, and must warn about that only once.
+    assert!(run_check(&env, &host, "go", "error again").contains("division by zero"));
     host.wait_until(TIMEOUT, "the warning", || warnings() > 0);
     assert_eq!(warnings(), 1);
     host.stop();

@@ -72,7 +72,8 @@ fn a_discard_removes_its_selection(checker: &mut Checker<'_>, history: &History)
 fn the_last_redrive_repairs_everything<'a>(checker: &mut Checker<'a>, history: &'a History) {
     let last = checker.journal.redrives.last().filter(|_| checker.journal.is_complete);
     let Some(&last) = last else { return };
-    if !checker.applied(history).is_empty() {
+    let is_applied = !checker.applied(history).is_empty();
+    if is_applied && !(checker.features.publishes && history.events.is_empty()) {
         return;
     }
 
@@ -88,7 +89,14 @@ fn the_last_redrive_repairs_everything<'a>(checker: &mut Checker<'a>, history: &
         let life = checker.period_since_sent(left.number, last.to);
         let is_renamed = history.handler == checker.features.handlers[0]
             && checker.is_affected(Effect::Renames, life);
-        let excuse = first_of([(Excuse::Renamed, is_renamed)]).or(why_hidden(checker, left, last));
+        // The event of a committed transaction waits in the store of the host that has called.
+        let features = checker.features;
+        let excuse = first_of([
+            (Excuse::Renamed, is_renamed),
+            (Excuse::SeparateStores, is_applied && features.hosts > 1 && !features.shares_store),
+            (Excuse::LostStore, is_applied && checker.journal.has(Effect::LosesStore, life)),
+        ]);
+        let excuse = excuse.or(why_hidden(checker, left, last));
         if !checker.accept(excuse) {
             checker.fail(
                 "a redrive left a message that would succeed",

@@ -258,6 +258,13 @@ fn rejects_immediately(checker: &Checker<'_>, call: &Call) -> bool {
         None | Some(Failure::Defer) => false,
         Some(Failure::Delay { seconds }) => seconds >= RETENTION_SECONDS,
         Some(Failure::Reject) => true,
+        // A retry would repeat the HTTP write that has followed the call's commit (rule T-9).
+        Some(Failure::Trap)
+            if checker.features.charges
+                && checker.features.handlers_with_database.contains(&call.handler.as_str()) =>
+        {
+            true
+        }
         Some(_) => checker.features.rejects_faults,
     }
 }

@@ -180,7 +180,7 @@ impl Consumer {
         lease: Lease,
         constraints: &Constraints,
     ) -> Option<Delivery> {
-        let Constraints { knows_settings, kind, limit, .. } = *constraints;
+        let Constraints { knows_settings, kind, limit, copies_retries, .. } = *constraints;
         let Transfer { id, payload, is_local } = transfer;
         let Decoded { mut message, error, counters, due, has_due } =
             wire::decode(&payload, self.shared.spec.purpose);
@@ -222,7 +222,7 @@ impl Consumer {
         {
             // A classic queue marks a requeued message as redelivered. With `republish`, we would
             // take that mark for a crash, and raise the count. So republish the message instead.
-            let needs_copy = is_local || (kind == Kind::Classic && self.shared.spec.republish);
+            let needs_copy = is_local || copies_retries;
             let method = if needs_copy { republish(count) } else { ReleaseMethod::Uncounted };
             hold(method, count, due).wait_in(&self.early, delay.min(constraints.max_delay));
             return None;
@@ -230,6 +230,10 @@ impl Consumer {
 
         let (method, skips_handler) = match kind {
             _ if is_local => (republish(count.saturating_add(1)), false),
+            Kind::Quorum if copies_retries => (
+                republish(count.saturating_add(1)),
+                new_id.is_some() && counters.failed_deliveries > 0,
+            ),
             // To stop a message that keeps killing its host, the host counts its unfinished calls
             // by message id (C-17). An id that we made up is stored in the queue only when we
             // requeue the message, and a killed host never does that. So if a redelivered message
@@ -242,7 +246,7 @@ impl Consumer {
             // delivery was lost, perhaps in a crash. So republish the message before the call: the
             // copy's count includes the lost delivery, and its flag is clear, so it can show the
             // next crash.
-            Kind::Classic if self.shared.spec.republish => {
+            Kind::Classic if copies_retries => {
                 (republish(count.saturating_add(1)), counters.is_redelivered)
             }
             Kind::Classic => (ReleaseMethod::Requeue { new_id, has_due }, false),
@@ -263,7 +267,7 @@ impl Consumer {
         self.unsettled.lock().insert(id, unsettled);
         self.has_delivered.store(true, Ordering::Relaxed);
 
-        let is_counted = kind == Kind::Quorum || self.shared.spec.republish;
+        let is_counted = kind == Kind::Quorum || copies_retries;
         let count = BrokerCount::Approximate(Count(count));
         let receipt = format!("{}{id}", self.prefix);
         Some(Delivery {

@@ -1,22 +1,9 @@
-"""The parts of PostgreSQL's syntax that both psycopg drivers need: literals, scripts and connection strings."""
+"""The parts of PostgreSQL's syntax that both psycopg drivers need: literals and connection strings."""
 
 import re
 from urllib.parse import unquote
 
 NOT_ASCII = re.compile(r"[^\x00-\x7f]")
-
-#: One token of a script. A literal that never ends takes the rest.
-TOKEN = re.compile(
-    r"""
-      (?P<space>   \s+ | --[^\n\r]* )
-    | (?P<comment> /\* )
-    | (?P<quoted>  [eE]'(?:[^'\\]+|\\.|'')*+'? | '[^']*'? | "[^"]*"? | (?P<tag>\$(?:[^\W\d]\w*)?\$) .*? (?:(?P=tag)|\Z) )
-    | (?P<word>    [\w\x80-\U0010ffff][\w$\x80-\U0010ffff]* )
-    | (?P<other>   . )
-    """,
-    re.VERBOSE | re.DOTALL,
-)
-COMMENT_EDGE = re.compile(r"/\*|\*/")
 
 URL = re.compile(
     r"postgres(?:ql)?://(?:(?P<user>[^:@/]*)(?::(?P<password>[^@/]*))?@)?"
@@ -25,8 +12,6 @@ URL = re.compile(
 )
 #: `name=value` or `name='a value'`.
 KEYWORD = re.compile(r"\s*(\w+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|((?:[^\s\\]|\\.)*))\s*", re.DOTALL)
-#: `-c name=value` or `--name=value`.
-OPTION = re.compile(r"(?<!\S)(?:-c\s*|--)([\w.-]+)=((?:[^\s\\]|\\.)*)", re.DOTALL)
 ESCAPE = re.compile(r"\\(.)", re.DOTALL)
 
 
@@ -45,55 +30,6 @@ def quote_identifier(name: str) -> str:
     return '"' + name.replace('"', '""') + '"'
 
 
-def split_script(script: str) -> list[str]:
-    """Returns the statements, without the comments before them. The host takes only one at a time.
-
-    A mistake here can't make the server run a value as a statement. If we split inside a literal, the server refuses
-    the first part, and the rest of the script doesn't run. If we miss a semicolon, the server refuses both statements.
-    """
-    # Most scripts are a single statement, and reading their tokens would be slow.
-    if script.lstrip()[:1].isalpha() and ";" not in script.rstrip("; \t\r\n"):
-        return [script.strip("; \t\r\n")]
-
-    statements, start, position = [], None, 0
-    # Semicolons end no statement in parentheses (CREATE RULE), or in a function's body between BEGIN ATOMIC and END.
-    parentheses, blocks, previous = 0, 0, ""
-    while match := TOKEN.match(script, position):
-        position = end_of_comment(script, match.start()) if match["comment"] else match.end()
-        if match["space"] or (match["comment"] and position <= len(script)):
-            continue
-
-        token = "" if match["quoted"] else match[0].upper()
-        if token == ";" and not parentheses and not blocks:
-            if start is not None:
-                statements.append(script[start : match.start()])
-            start = None
-        elif start is None:
-            start = match.start()
-
-        parentheses += (token == "(") - (token == ")")
-        if (previous, token) == ("BEGIN", "ATOMIC") or (blocks and token == "CASE"):
-            blocks += 1
-        elif blocks and token == "END":
-            blocks -= 1
-        previous = token
-    return statements if start is None else [*statements, script[start:]]
-
-
-def end_of_comment(script: str, start: int) -> int:
-    """Returns the position after the comment that begins at `start`. Comments can be nested.
-
-    If the comment never ends, the result is beyond the script. `split_script` then keeps the text, so that the server
-    reports the mistake.
-    """
-    depth = 0
-    for match in COMMENT_EDGE.finditer(script, start):
-        depth += 1 if match[0] == "/*" else -1
-        if depth == 0:
-            return match.end()
-    return len(script) + 1
-
-
 def parse_dsn(dsn: str) -> dict[str, str]:
     """Reads a URL, or pairs such as `host=a user=b`. Raises a `ValueError` that doesn't quote the password."""
     if match := URL.fullmatch(dsn):
@@ -104,8 +40,3 @@ def parse_dsn(dsn: str) -> dict[str, str]:
     if KEYWORD.sub("", dsn).strip():
         raise ValueError("invalid connection string: expected postgresql://… or pairs such as dbname=orders")
     return {name: ESCAPE.sub(r"\1", quoted or plain) for name, quoted, plain in KEYWORD.findall(dsn)}
-
-
-def parse_options(options: str) -> dict[str, str]:
-    """Returns the settings in a connection's `options`. We ignore the rest, such as a proxy's `endpoint=…`."""
-    return {name.lower().replace("-", "_"): ESCAPE.sub(r"\1", value) for name, value in OPTION.findall(options)}

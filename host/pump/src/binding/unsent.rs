@@ -1,0 +1,83 @@
+//! Keeps the outgoing messages of a committed transaction in the host's *store*, if their
+//! destination doesn't take them. The incoming message's redrive or redelivery then publishes only
+//! those, and doesn't call the handler (T-6, T-7).
+//!
+//! Codes such as T-6 refer to `docs/how-it-works/rules.md`.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use pumphouse_contract::ports::{UnsentKey, UnsentStore};
+use pumphouse_contract::store::StoreError;
+
+use super::attempt::Attempt;
+use super::deduplicate::id_at_source;
+use super::store::StoreClient;
+use crate::incoming::Incoming;
+use crate::settings::BindingSettings;
+use crate::waiter::Recalled;
+
+/// The unsent messages of one handler that has a database.
+pub(super) struct Unsent {
+    store: Arc<dyn UnsentStore>,
+    client: Arc<StoreClient>,
+    handler: Arc<str>,
+    publishes: bool,
+    has_marks: bool,
+}
+
+impl Unsent {
+    pub(super) fn new(binding: &BindingSettings, client: &Arc<StoreClient>) -> Option<Self> {
+        let grants = &binding.grants;
+        grants.database.as_ref()?;
+        Some(Self {
+            store: grants.unsent.clone()?,
+            client: client.clone(),
+            handler: binding.handler_name(),
+            publishes: !grants.destinations.is_empty(),
+            has_marks: binding.has_marks_in_database(),
+        })
+    }
+
+    /// Whether [`Self::load`] is needed. A redelivery that has a mark finds its messages there, so
+    /// it doesn't depend on the store.
+    pub(super) fn may_exist(&self, incoming: &Incoming<'_>) -> bool {
+        let is_redelivery = !incoming.may_be_first_delivery();
+        incoming.is_redriven() || (is_redelivery && self.publishes && !self.has_marks)
+    }
+
+    pub(super) async fn exists(&self, incoming: &Incoming<'_>) -> Result<bool, StoreError> {
+        Ok(self.store.load(&self.key(incoming)).await?.is_some())
+    }
+
+    pub(super) async fn load(&self, attempt: &mut Attempt<'_>) -> Result<Option<Bytes>, Recalled> {
+        let key = self.key(attempt.incoming);
+        let request = self.client.retry(|| self.store.load(&key));
+        let messages = self.client.before_call(&mut attempt.waiter, request).await?;
+        attempt.has_unsent = messages.is_some();
+        Ok(messages)
+    }
+
+    pub(super) async fn save(
+        &self,
+        messages: Bytes,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<(), Recalled> {
+        let key = self.key(attempt.incoming);
+        let request = self.client.retry(|| self.store.save(&key, messages.clone()));
+        self.client.after_call(&mut attempt.waiter, request).await?;
+        attempt.has_unsent = true;
+        Ok(())
+    }
+
+    /// Call this when all messages are published.
+    pub(super) async fn remove(&self, attempt: &mut Attempt<'_>) -> Result<(), Recalled> {
+        let key = self.key(attempt.incoming);
+        let request = self.client.retry(|| self.store.remove(&key));
+        self.client.after_call(&mut attempt.waiter, request).await
+    }
+
+    fn key(&self, incoming: &Incoming<'_>) -> UnsentKey {
+        UnsentKey::new(&self.handler, id_at_source(incoming), &incoming.message.body)
+    }
+}

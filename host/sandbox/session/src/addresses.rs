@@ -1,0 +1,48 @@
+//! Notices if a program's connections are meant for different databases. All of them reach the
+//! granted one, so its rows would silently come from the wrong place, or go there.
+//!
+//! An instance remembers the addresses, because a program may choose a database for each message.
+
+use crate::errors::{NOT_SUPPORTED, Result, error};
+
+const ADVICE: &str = "use one handler for each, or connect through `grants.tcp`";
+
+#[derive(Default)]
+pub(crate) struct Addresses {
+    database: Option<String>,
+    server: Option<String>,
+    has_several_servers: bool,
+    /// Other servers may be its replicas.
+    writing_server: Option<String>,
+}
+
+impl Addresses {
+    /// An empty name agrees with any other.
+    pub(crate) fn add(&mut self, server: &str, database: &str) -> Result<()> {
+        self.has_several_servers |= find_other(&mut self.server, server).is_some();
+        let Some(first) = find_other(&mut self.database, database) else { return Ok(()) };
+        let problem =
+            format!("a handler has one database, but its connections name {first} and {database}");
+        Err(error(NOT_SUPPORTED, format!("{problem}; {ADVICE}")))
+    }
+
+    pub(crate) fn add_write(&mut self, server: &str) -> Result<()> {
+        let Some(first) = find_other(&mut self.writing_server, server) else { return Ok(()) };
+        let problem = format!(
+            "a handler has one database, but its connections write to {first} and {server}"
+        );
+        Err(error(NOT_SUPPORTED, format!("{problem}; {ADVICE}")))
+    }
+
+    pub(crate) fn has_several_servers(&self) -> bool {
+        self.has_several_servers
+    }
+}
+
+/// Remembers the first name, and returns it if `name` differs.
+fn find_other<'a>(first: &'a mut Option<String>, name: &str) -> Option<&'a str> {
+    if name.is_empty() {
+        return None;
+    }
+    Some(first.get_or_insert_with(|| name.to_owned()).as_str()).filter(|first| *first != name)
+}
