@@ -12,6 +12,7 @@ export * as money from "./cases/money.js";
 export * as processes from "./cases/processes.js";
 export * as sockets from "./cases/sockets.js";
 export * as streams from "./cases/streams.js";
+export * as system from "./cases/system.js";
 export * as text from "./cases/text.js";
 export * as times from "./cases/times.js";
 export * as web from "./cases/web.js";
