@@ -29,7 +29,9 @@ const WORLD_START: &str = "
         import pumphouse:aws/lambda@1.0.0;
         import pumphouse:google/events@1.0.0;
         import pumphouse:sql/session@1.0.0;
-        import pumphouse:requests/client@1.0.0;";
+        import pumphouse:requests/client@1.0.0;
+        import pumphouse:system/file-modes@1.0.0;
+        import pumphouse:system/server-names@1.0.0;";
 
 const OPTIONAL_EXPORTS: [&str; 3] =
     ["pumphouse:load/loader@", "pumphouse:background/last-call@", "pumphouse:batch/batch-handler@"];

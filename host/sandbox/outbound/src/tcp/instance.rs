@@ -66,6 +66,12 @@ impl TcpConnections {
         connection
     }
 
+    /// Whether a rule of `grants.tcp` matches this host, with any port.
+    pub fn is_granted(&self, host: &str) -> bool {
+        let (_, host) = shorten_names("", host);
+        self.shared.client.rules.iter().any(|rule| rule.host.matches(&host))
+    }
+
     fn dial(
         &self,
         dialer: &dyn TcpDialer,

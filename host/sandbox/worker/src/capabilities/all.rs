@@ -5,7 +5,7 @@ use wasmtime::component::Linker;
 
 use super::{
     Capability, background, cloud_event, config, filesystem, http, lambda, logging, native,
-    publisher, secrets, sql, sql_session, subscription, tcp, wasi,
+    publisher, secrets, sql, sql_session, subscription, system, tcp, wasi,
 };
 use crate::guest::Guest;
 
@@ -29,6 +29,7 @@ const ALL: &[Capability] = &[
     lambda::CAPABILITY,
     cloud_event::CAPABILITY,
     native::CAPABILITY,
+    system::CAPABILITY,
 ];
 
 impl Capability {
@@ -54,12 +55,13 @@ mod tests {
     const PUBLIC_WORLDS: &str = include_str!("../../../../../wit/deps/pumphouse-worlds.wit");
 
     /// The packages in `wit/internal`.
-    const INTERNAL: [&str; 5] = [
+    const INTERNAL: [&str; 6] = [
         "pumphouse:aws",
         "pumphouse:google",
         "pumphouse:native",
         "pumphouse:requests",
         "pumphouse:sql",
+        "pumphouse:system",
     ];
 
     #[test]

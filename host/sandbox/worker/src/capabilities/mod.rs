@@ -19,6 +19,7 @@ mod secrets;
 mod sql;
 mod sql_session;
 mod subscription;
+mod system;
 mod tcp;
 mod wasi;
 

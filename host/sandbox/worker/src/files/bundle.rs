@@ -10,7 +10,7 @@ use pumphouse_protocol::bundle::BundleIndex;
 use pumphouse_protocol::read_frame;
 
 use super::content::{BundledFile, File};
-use super::tree::{Entry, Tree};
+use super::tree::{Entry, TMP_INODE, Tree};
 
 /// The bundled files of one version of a handler.
 #[derive(Debug)]
@@ -47,7 +47,7 @@ impl Bundle {
                     };
                     Entry::File(File::Bundled(file))
                 }
-                None => Entry::Folder,
+                None => Entry::Folder(TMP_INODE + 1 + tree.len() as u64),
             };
             // This can't fail, because a folder comes before its entries.
             let _ = tree.insert(&path, entry);

@@ -38,12 +38,10 @@ impl File {
         }
     }
 
-    /// A number that differs from that of every other file that the instance can reach.
-    pub(crate) fn id(&self) -> u64 {
+    pub(super) fn inode(&self) -> u64 {
         match self {
             Self::Bundled(file) => file.offset,
-            // Set the highest bit, which the offsets of bundled files never reach.
-            Self::Temporary(file) => file.number | 1 << 63,
+            Self::Temporary(file) => file.inode,
         }
     }
 
@@ -85,7 +83,7 @@ impl BundledFile {
 /// A file in memory. Its pages count towards the instance's memory until it is dropped.
 #[derive(Debug)]
 pub(crate) struct TemporaryFile {
-    number: u64,
+    inode: u64,
     memory: Arc<InstanceMemory>,
     content: Mutex<Content>,
 }
@@ -100,9 +98,9 @@ struct Content {
 }
 
 impl TemporaryFile {
-    pub(super) fn new(number: u64, memory: Arc<InstanceMemory>) -> Self {
+    pub(super) fn new(inode: u64, memory: Arc<InstanceMemory>) -> Self {
         let content = Content { pages: BTreeMap::new(), size: 0, modified: SystemTime::now() };
-        Self { number, memory, content: Mutex::new(content) }
+        Self { inode, memory, content: Mutex::new(content) }
     }
 
     pub(crate) fn size(&self) -> u64 {

@@ -23,6 +23,10 @@ pub(crate) use content::{File, Result, TemporaryFile};
 pub(crate) use pumphouse_protocol::bundle::is_temporary;
 pub(crate) use tree::{Entry, resolve};
 
+/// The modes that entries start with, as under the usual umask of 022.
+const FILE_MODE: u32 = 0o644;
+const FOLDER_MODE: u32 = 0o755;
+
 /// All files of one instance.
 #[derive(Debug)]
 pub(crate) struct FileSystem {
@@ -54,6 +58,20 @@ impl FileSystem {
         }
     }
 
+    /// The permission bits of a file or folder. Nothing enforces them, as for root on Linux.
+    pub(crate) fn mode(&self, inode: u64) -> u32 {
+        match inode {
+            tree::TMP_INODE => 0o1777,
+            tree::ROOT_INODE..tree::FIRST_TEMPORARY_INODE => FOLDER_MODE,
+            _ => self.temporary.modes.get(&inode).copied().unwrap_or(FILE_MODE),
+        }
+    }
+
+    /// Returns false unless the inode is inside the temporary folder.
+    pub(crate) fn set_mode(&mut self, inode: u64, mode: u32) -> bool {
+        self.temporary.modes.get_mut(&inode).map(|stored| *stored = mode & 0o7777).is_some()
+    }
+
     /// Whether the temporary folder will soon refuse more files.
     pub(crate) fn is_nearly_full(&self) -> bool {
         self.temporary.is_nearly_full()
@@ -61,5 +79,29 @@ impl FileSystem {
 
     fn tree(&self, path: &str) -> &tree::Tree {
         if is_temporary(path) { &self.temporary.tree } else { &self.bundle.tree }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mode_follows_its_entry_until_that_is_removed() {
+        let mut files = FileSystem::new(Bundle::empty(), Arc::new(InstanceMemory::new(1 << 20)));
+        let inode = |files: &FileSystem, path| files.get(path).unwrap().inode();
+        files.temporary.create_folder("tmp/a").unwrap();
+        files.temporary.create_folder("tmp/a/b").unwrap();
+        assert!(files.set_mode(inode(&files, "tmp/a/b"), 0o700));
+
+        files.temporary.rename("tmp/a", "tmp/c").unwrap();
+        let moved = inode(&files, "tmp/c/b");
+        assert_eq!((files.mode(inode(&files, "tmp/c")), files.mode(moved)), (0o755, 0o700));
+
+        files.temporary.remove_folder("tmp/c/b").unwrap();
+        for read_only in [moved, inode(&files, ""), inode(&files, "tmp")] {
+            assert!(!files.set_mode(read_only, 0o700));
+        }
+        assert_eq!(files.temporary.modes.len(), 1);
     }
 }

@@ -1,12 +1,13 @@
 //! The temporary folder of one instance.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use pumphouse_protocol::bundle::MAX_PATH_BYTES;
 
 use super::content::{PAGE_BYTES, TemporaryFile};
-use super::tree::{self, Entry, Tree};
-use super::{ErrorCode, File, Result};
+use super::tree::{self, Entry, FIRST_TEMPORARY_INODE, Tree};
+use super::{ErrorCode, FILE_MODE, FOLDER_MODE, File, Result};
 use crate::memory::InstanceMemory;
 
 /// Maximum number of files and folders. It is low, because renaming a folder moves all its entries,
@@ -22,12 +23,19 @@ const ENTRY_BYTES: u64 = PAGE_BYTES;
 pub(crate) struct TemporaryFolder {
     pub(super) tree: Tree,
     memory: Arc<InstanceMemory>,
-    created_files: u64,
+    /// The mode of each entry in `tree`, by its inode number.
+    pub(super) modes: BTreeMap<u64, u32>,
+    next_inode: u64,
 }
 
 impl TemporaryFolder {
     pub(super) fn new(memory: Arc<InstanceMemory>) -> Self {
-        Self { tree: Tree::new(), memory, created_files: 0 }
+        Self {
+            tree: Tree::new(),
+            memory,
+            modes: BTreeMap::new(),
+            next_inode: FIRST_TEMPORARY_INODE,
+        }
     }
 
     /// Whether less than an eighth of the entries is left.
@@ -36,40 +44,42 @@ impl TemporaryFolder {
     }
 
     pub(crate) fn create_folder(&mut self, path: &str) -> Result<()> {
-        self.create(path, Entry::Folder)
+        self.create(path, Entry::Folder(self.next_inode), FOLDER_MODE)
     }
 
     pub(crate) fn create_file(&mut self, path: &str) -> Result<File> {
-        self.created_files += 1;
-        let file = TemporaryFile::new(self.created_files, self.memory.clone());
+        let file = TemporaryFile::new(self.next_inode, self.memory.clone());
         let file = File::Temporary(Arc::new(file));
-        self.create(path, Entry::File(file.clone()))?;
+        self.create(path, Entry::File(file.clone()), FILE_MODE)?;
         Ok(file)
     }
 
-    fn create(&mut self, path: &str, entry: Entry) -> Result<()> {
+    fn create(&mut self, path: &str, entry: Entry, mode: u32) -> Result<()> {
         if self.tree.len() >= MAX_ENTRIES || !self.memory.reserve(ENTRY_BYTES) {
             return Err(ErrorCode::InsufficientSpace);
         }
-        self.tree.insert(path, entry).inspect_err(|_| self.memory.release(ENTRY_BYTES))
+        self.tree.insert(path, entry).inspect_err(|_| self.memory.release(ENTRY_BYTES))?;
+        self.modes.insert(self.next_inode, mode);
+        self.next_inode += 1;
+        Ok(())
     }
 
     pub(crate) fn remove_file(&mut self, path: &str) -> Result<()> {
         match self.tree.get(path)? {
             Entry::File(_) => self.remove(path),
-            Entry::Folder => Err(ErrorCode::IsDirectory),
+            Entry::Folder(_) => Err(ErrorCode::IsDirectory),
         }
     }
 
     pub(crate) fn remove_folder(&mut self, path: &str) -> Result<()> {
         match self.tree.get(path)? {
             Entry::File(_) => Err(ErrorCode::NotDirectory),
-            Entry::Folder => self.remove(path),
+            Entry::Folder(_) => self.remove(path),
         }
     }
 
     fn remove(&mut self, path: &str) -> Result<()> {
-        self.tree.remove(path)?;
+        self.modes.remove(&self.tree.remove(path)?.inode());
         self.memory.release(ENTRY_BYTES);
         Ok(())
     }
@@ -92,7 +102,7 @@ impl TemporaryFolder {
         if self.tree.entries(folder)?.contains_key(name) {
             match self.tree.get(from)? {
                 Entry::File(_) => self.remove_file(to)?,
-                Entry::Folder => self.remove_folder(to)?,
+                Entry::Folder(_) => self.remove_folder(to)?,
             }
         }
 

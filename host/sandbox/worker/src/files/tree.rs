@@ -8,10 +8,30 @@ use pumphouse_protocol::bundle::{self, TEMPORARY};
 
 use super::{ErrorCode, File, Result};
 
+// Inode numbers have three ranges: bundled files have their offsets, then come the bundle's
+// folders, and then everything in the temporary folder. All fit into a number of JavaScript.
+pub(super) const ROOT_INODE: u64 = 1 << 51;
+pub(super) const TMP_INODE: u64 = ROOT_INODE + 1;
+pub(super) const FIRST_TEMPORARY_INODE: u64 = 1 << 52;
+
 #[derive(Debug, Clone)]
 pub(crate) enum Entry {
-    Folder,
+    /// Has the folder's inode number.
+    Folder(u64),
     File(File),
+}
+
+impl Entry {
+    pub(crate) const ROOT: Self = Self::Folder(ROOT_INODE);
+
+    /// A number that differs from that of every other file and folder that the instance can reach.
+    /// A rename doesn't change it.
+    pub(crate) fn inode(&self) -> u64 {
+        match self {
+            Self::Folder(inode) => *inode,
+            Self::File(file) => file.inode(),
+        }
+    }
 }
 
 /// Entries by the path of their folder and by their name. It is flat, because dropping nested
@@ -25,7 +45,7 @@ pub(super) struct Tree {
 impl Tree {
     /// Creates a tree that has only the temporary folder.
     pub(super) fn new() -> Self {
-        let root = BTreeMap::from([(TEMPORARY.to_owned(), Entry::Folder)]);
+        let root = BTreeMap::from([(TEMPORARY.to_owned(), Entry::Folder(TMP_INODE))]);
         let folders = [(String::new(), root), (TEMPORARY.to_owned(), BTreeMap::new())];
         Self { folders: folders.into(), len: 0 }
     }
@@ -37,7 +57,7 @@ impl Tree {
 
     pub(super) fn get(&self, path: &str) -> Result<&Entry> {
         if path.is_empty() {
-            return Ok(&Entry::Folder);
+            return Ok(&Entry::Folder(ROOT_INODE));
         }
         let (folder, name) = split(path);
         self.entries(folder)?.get(name).ok_or(ErrorCode::NoEntry)
@@ -56,7 +76,7 @@ impl Tree {
             return Err(ErrorCode::Exist);
         }
 
-        if matches!(entry, Entry::Folder) {
+        if matches!(entry, Entry::Folder(_)) {
             self.folders.insert(path.to_owned(), BTreeMap::new());
         }
         self.folders.entry(folder.to_owned()).or_default().insert(name.to_owned(), entry);

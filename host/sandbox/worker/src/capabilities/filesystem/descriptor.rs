@@ -38,7 +38,7 @@ impl Guest {
         };
 
         match &entry {
-            Entry::Folder if flags.contains(WRITE) => return Err(ErrorCode::IsDirectory),
+            Entry::Folder(_) if flags.contains(WRITE) => return Err(ErrorCode::IsDirectory),
             Entry::File(_) if how.contains(OpenFlags::DIRECTORY) => {
                 return Err(ErrorCode::NotDirectory);
             }
@@ -66,8 +66,8 @@ impl Guest {
 fn set_modified(path: &str, entry: &Entry, time: NewTimestamp) -> files::Result<()> {
     let file = match entry {
         Entry::File(file) => file.writable()?,
-        Entry::Folder if files::is_temporary(path) => return Ok(()),
-        Entry::Folder => return Err(ErrorCode::ReadOnly),
+        Entry::Folder(_) if files::is_temporary(path) => return Ok(()),
+        Entry::Folder(_) => return Err(ErrorCode::ReadOnly),
     };
 
     match time {
@@ -200,8 +200,7 @@ impl HostDescriptor for Guest {
     }
 
     async fn metadata_hash(&mut self, descriptor: Handle) -> FsResult<MetadataHashValue> {
-        let Opened { path, entry, .. } = self.opened(&descriptor)?;
-        Ok(identity(path, entry))
+        Ok(identity(&self.opened(&descriptor)?.entry))
     }
 
     async fn metadata_hash_at(
@@ -211,13 +210,13 @@ impl HostDescriptor for Guest {
         path: String,
     ) -> FsResult<MetadataHashValue> {
         let path = self.path_at(&folder, &path)?;
-        Ok(identity(&path, self.files().get(&path)?))
+        Ok(identity(self.files().get(&path)?))
     }
 
     async fn is_same_object(&mut self, one: Handle, other: Handle) -> wasmtime::Result<bool> {
         let one: &Opened = self.table.get(&cast(&one))?;
         let other: &Opened = self.table.get(&cast(&other))?;
-        Ok(identity(&one.path, &one.entry).lower == identity(&other.path, &other.entry).lower)
+        Ok(one.entry.inode() == other.entry.inode())
     }
 
     async fn set_times(

@@ -7,7 +7,6 @@
 mod descriptor;
 mod streams;
 
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::time::{Duration, UNIX_EPOCH};
 
 use pumphouse_protocol::common::truncate_to_millis;
@@ -51,7 +50,7 @@ impl Opened {
     /// Returns the file, if it was opened with this access.
     fn file(&self, access: DescriptorFlags) -> files::Result<&File> {
         match &self.entry {
-            Entry::Folder => Err(ErrorCode::IsDirectory),
+            Entry::Folder(_) => Err(ErrorCode::IsDirectory),
             Entry::File(file) if self.flags.contains(access) => Ok(file),
             Entry::File(_) => Err(ErrorCode::BadDescriptor),
         }
@@ -60,7 +59,7 @@ impl Opened {
     /// Applies a relative path, if this is a folder.
     fn resolve(&self, relative: &str) -> files::Result<String> {
         match self.entry {
-            Entry::Folder => files::resolve(&self.path, relative),
+            Entry::Folder(_) => files::resolve(&self.path, relative),
             Entry::File(_) => Err(ErrorCode::NotDirectory),
         }
     }
@@ -82,7 +81,7 @@ fn cast<From: 'static, To: 'static>(handle: &Resource<From>) -> Resource<To> {
 }
 
 impl Guest {
-    fn files(&mut self) -> &mut FileSystem {
+    pub(super) fn files(&mut self) -> &mut FileSystem {
         let (services, memory) = (&self.log.services, &self.limiter.memory);
         let create = || Box::new(FileSystem::new(services.bundle.clone(), memory.clone()));
         self.files.get_or_insert_with(create)
@@ -96,7 +95,7 @@ impl Guest {
 impl preopens::Host for Guest {
     fn get_directories(&mut self) -> wasmtime::Result<Vec<(Resource<Descriptor>, String)>> {
         let flags = DescriptorFlags::READ | DescriptorFlags::MUTATE_DIRECTORY;
-        let root = self.table.push(Opened { path: String::new(), entry: Entry::Folder, flags })?;
+        let root = self.table.push(Opened { path: String::new(), entry: Entry::ROOT, flags })?;
         Ok(vec![(cast(&root), "/".to_owned())])
     }
 }
@@ -136,14 +135,14 @@ impl types::HostDirectoryEntryStream for Guest {
 
 fn descriptor_type(entry: &Entry) -> DescriptorType {
     match entry {
-        Entry::Folder => DescriptorType::Directory,
+        Entry::Folder(_) => DescriptorType::Directory,
         Entry::File(_) => DescriptorType::RegularFile,
     }
 }
 
 fn stat(entry: &Entry) -> DescriptorStat {
     let (size, modified) = match entry {
-        Entry::Folder => (0, FIXED_TIME),
+        Entry::Folder(_) => (0, FIXED_TIME),
         Entry::File(file @ File::Bundled(_)) => (file.size(), FIXED_TIME),
         Entry::File(File::Temporary(file)) => {
             (file.size(), file.modified().duration_since(UNIX_EPOCH).unwrap_or_default())
@@ -164,15 +163,7 @@ fn stat(entry: &Entry) -> DescriptorStat {
     }
 }
 
-/// A number that identifies a file or folder. Guests use it as the inode number.
-fn identity(path: &str, entry: &Entry) -> MetadataHashValue {
-    let lower = match entry {
-        Entry::File(file) => file.id(),
-        Entry::Folder => {
-            let mut hasher = DefaultHasher::new();
-            path.hash(&mut hasher);
-            hasher.finish()
-        }
-    };
-    MetadataHashValue { lower, upper: 0 }
+/// Guests use the lower part as the inode number.
+fn identity(entry: &Entry) -> MetadataHashValue {
+    MetadataHashValue { lower: entry.inode(), upper: 0 }
 }
