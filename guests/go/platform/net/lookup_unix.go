@@ -1,12 +1,13 @@
 // This file replaces Go's DNS resolver. A handler's grants list the allowed servers by name. So the Pumphouse host must
-// get the name when a socket connects, and resolves it itself. A lookup therefore returns a placeholder address, which
-// we turn back into the name when dialing.
+// get the name when a socket connects, and resolves it itself. A lookup of a granted name therefore returns a
+// placeholder address, which we turn back into the name when dialing. A lookup of any other name fails.
 
 package net
 
 import (
 	"context"
 	"internal/byteorder"
+	"internal/host"
 	"slices"
 	"sync"
 )
@@ -20,9 +21,28 @@ var placeholders struct {
 	names []string
 }
 
-func (*Resolver) lookupIP(_ context.Context, _, name string) ([]IPAddr, error) {
+type socketKey struct{}
+
+// forSocket marks the context of a lookup that is a part of Dial or Listen. The build patches those to call it.
+func forSocket(ctx context.Context) context.Context { return context.WithValue(ctx, socketKey{}, true) }
+
+// checkName fails unless the name is granted, or the caller is about to dial it. In that case, the connection's error
+// has better advice, because it knows the port.
+func checkName(name string, willDial bool) error {
 	if !isDomainName(name) {
-		return nil, newDNSError(errNoSuchHost, name, "")
+		return newDNSError(errNoSuchHost, name, "")
+	}
+	if !willDial && !host.IsGranted(name) {
+		const advice = "handlers can't look up addresses; to connect to this server, add it to `grants.tcp`; " +
+			"for its address, ask a DNS service over HTTPS"
+		return &DNSError{Err: advice, Name: name}
+	}
+	return nil
+}
+
+func (*Resolver) lookupIP(ctx context.Context, _, name string) ([]IPAddr, error) {
+	if err := checkName(name, ctx.Value(socketKey{}) != nil); err != nil {
+		return nil, err
 	}
 
 	placeholders.Lock()
@@ -52,8 +72,9 @@ func hostOfIP(ip IP) string {
 // lookupHost returns the name in place of an address. Unlike lookupIP, it can, because it returns strings. A
 // placeholder would work too, but would appear in the errors of clients such as pgx.
 func (*Resolver) lookupHost(_ context.Context, name string) ([]string, error) {
-	if !isDomainName(name) {
-		return nil, newDNSError(errNoSuchHost, name, "")
+	// pgx and gRPC look up a name themselves before they dial.
+	if err := checkName(name, isCalledBy("github.com/jackc/") || isCalledBy("google.golang.org/grpc")); err != nil {
+		return nil, err
 	}
 	return []string{name}, nil
 }

@@ -16,9 +16,9 @@ use crate::guests::{GO_CLOUD_RUN, GO_LAMBDA, GO_PLATFORM, GO_SDK};
 use crate::tool;
 
 /// Edits to Go's standard library that our files in `guests/go/platform` rely on. Each has the
-/// file, the text to find, and its replacement. The patches add the field `owner`, which records
-/// which message a goroutine or a timer works for.
-const PATCHES: [(&str, &str, &str); 8] = [
+/// file, the text to find, and its replacement. The first patches add the field `owner`, which
+/// records which message a goroutine or a timer works for. Renaming a function to `_` removes it.
+const PATCHES: [(&str, &str, &str); 17] = [
     ("runtime/runtime2.go", "\tparentGoid ", "\towner uint64\n\tparentGoid "),
     ("runtime/proc.go", "newg.parentGoid = ", "newg.owner = callergp.owner; newg.parentGoid = "),
     ("runtime/time.go", "\tisFake bool ", "\towner uint64\n\tisFake bool "),
@@ -26,6 +26,15 @@ const PATCHES: [(&str, &str, &str); 8] = [
     ("runtime/time.go", "\tf := t.f\n", "\tf := t.f; getg().owner = t.owner\n"),
     ("runtime/lock_wasip1.go", "func beforeIdle(", "func _("),
     ("net/tcpsock.go", "ipEmptyString(a.IP)", "hostOfIP(a.IP)"),
+    ("net/dial.go", "r.internetAddrList(ctx,", "r.internetAddrList(forSocket(ctx),"),
+    ("syscall/fs_wasip1.go", "func openat(", "func openWithoutMode("),
+    ("syscall/fs_wasip1.go", "func Mkdir(", "func mkdirWithoutMode("),
+    ("syscall/fs_wasip1.go", "func Chmod(", "func _("),
+    ("syscall/fs_wasip1.go", "func Fchmod(", "func _("),
+    ("syscall/fs_wasip1.go", "func setDefaultMode(", "func _("),
+    ("syscall/syscall_wasip1.go", "func Umask(", "func _("),
+    ("os/stat_wasip1.go", "fs.mode |= 0700", "fs.mode |= permissions(&fs.sys)"),
+    ("os/stat_wasip1.go", "fs.mode |= 0600", "fs.mode |= permissions(&fs.sys)"),
     ("crypto/x509/root.go", "= loadSystemRoots()", "= loadHostRoots()"),
 ];
 

@@ -129,6 +129,9 @@ func (c *Connection) Drop() {
 	dropConnection(c.handle)
 }
 
+// IsGranted reports whether `grants.tcp` has this name, with any port. The name must be UTF-8.
+func IsGranted(name string) bool { return isGranted(name) != 0 }
+
 // CertificateAuthorities returns the root certificates that the host trusts, in DER.
 func CertificateAuthorities() [][]byte {
 	Release()
@@ -142,6 +145,9 @@ func CertificateAuthorities() [][]byte {
 	}
 	return certificates
 }
+
+//go:wasmimport pumphouse:system/server-names@1.0.0 is-granted
+func isGranted(name string) uint32
 
 //go:wasmimport pumphouse:tcp/connections@1.0.0 connect
 func connect(name string, port uint32) Handle

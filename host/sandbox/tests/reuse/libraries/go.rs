@@ -55,13 +55,14 @@ probes! {
     an_error_of_the_body_fails_the_request: "broken" => "the source failed";
     forgotten_bodies_are_closed: "unclosed" => "200 OK";
     a_large_read_of_random_bytes_is_filled: "random" => "has a gap: false";
-    one_import_adds_time_zones: "zone" => "09:00";
+    time_zones_need_no_import: "zone" => "09:00";
     a_function_gets_its_context_and_deadline: "context" =>
         "probes-go 32 arn:pumphouse:lambda:::function:probes-go 36 true";
     a_response_that_fails_halfway_is_an_error: "stream" => "the stream failed";
     a_socket_reads_and_writes_concurrently: "tcp-duplex" => "40 EOF";
     deadlines_and_closing_interrupt_a_socket: "tcp-interrupt" => "true hello true true";
     a_resolved_name_still_matches_its_grant: "tcp-names" => "[localhost] hello <nil> localhost:";
+    a_lookup_of_a_name_without_a_grant_fails_with_advice: "tcp-lookup" => "3 refused, true";
     other_kinds_of_sockets_fail_with_advice: "tcp-unsupported" => "4 explained";
     a_denied_socket_names_the_grant: "tcp-denied" => "grants.tcp";
 }

@@ -16,7 +16,6 @@ import (
 	"sync/atomic"
 	"testing/iotest"
 	"time"
-	_ "time/tzdata"
 )
 
 var (

@@ -27,6 +27,7 @@ var socketProbes = map[string]func() string{
 	"tcp-duplex":      duplex,
 	"tcp-interrupt":   interrupt,
 	"tcp-names":       names,
+	"tcp-lookup":      ungrantedName,
 	"tcp-unsupported": unsupported,
 	"tcp-denied":      deniedSocket,
 	"tcp-reuse":       func() string { return echo(idleConn) + " " + fmt.Sprint(watcherErr) },
@@ -95,6 +96,16 @@ func names() string {
 	conn := must(net.Dial("tcp", net.JoinHostPort(must(net.LookupIP(name))[0].String(), port))).(*net.TCPConn)
 	defer conn.Close()
 	return fmt.Sprintln(must(net.LookupHost(name)), echo(conn), conn.SetKeepAlive(true), conn.RemoteAddr())
+}
+
+func ungrantedName() string {
+	const name = "no-such-host.invalid"
+	_, ip := net.LookupIP(name)
+	_, host := net.LookupHost(name)
+	_, address := net.ResolveTCPAddr("tcp", name+":80")
+	_, dialing := net.Dial("tcp", name+":80")
+	return fmt.Sprint(strings.Count(fmt.Sprint(ip, host, address), "add it to `grants.tcp`"), " refused, ",
+		strings.Contains(dialing.Error(), name+":80 is not granted"))
 }
 
 func unsupported() string {
