@@ -13,7 +13,7 @@ export class Message {
     this.id = fields.id;
     this.source = fields.source;
     this.deliveryCount = fields.deliveryCount >>> 0; // QuickJS passes it as a signed number
-    this.headers = fields.headers;
+    this.headers = addNames(fields.headers);
     this.contentType = fields.contentType;
     this.orderingKey = fields.orderingKey;
     this.publishedAt = fields.publishedAt == null ? null : Number(fields.publishedAt);
@@ -43,6 +43,16 @@ export class Message {
       throw error instanceof SyntaxError ? new Unacceptable(error.message) : error;
     }
   }
+}
+
+/**
+ * Makes `headers.type` work on the list of pairs. A name gets its first value. We skip names that would replace a part
+ * of the list, such as "length" or "0".
+ */
+function addNames(headers) {
+  for (const [name, value] of headers)
+    if (!(name in headers) && !Number.isInteger(Number(name))) Object.defineProperty(headers, name, { value });
+  return headers;
 }
 
 /** Makes `JSON.parse(message.body)` work, as with Node's Buffer. A Uint8Array's own `toString` returns "123,34,…". */

@@ -35,8 +35,11 @@ declare module "pumphouse" {
     readonly source: string;
     /** How often the message was delivered before: 0 the first time. */
     readonly deliveryCount: number;
-    /** Pairs of name and value. */
-    readonly headers: [string, string][];
+    /**
+     * Pairs of name and value. `headers.type` is the same as `header("type")`, unless the name is a number or a member
+     * of arrays, such as "length".
+     */
+    readonly headers: [string, string][] & { readonly [name: string]: string | undefined };
     readonly contentType: string | null;
     readonly orderingKey: string | null;
     /** Milliseconds since 1970 (UTC). */

@@ -38,6 +38,7 @@ const cases = {
   strict: () => assignUndeclared(),
   sharing: () => (checkSharing(), ack()),
   count: () => reject(++calls),
+  "named-headers": ({ headers }) => reject(JSON.stringify([headers.type, headers.missing, headers.length, headers])),
   "typed-headers"(message) {
     publish("orders", "", { headers: message.json() });
     return ack();

@@ -6,6 +6,7 @@ mod functions;
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use pumphouse_contract::ports::Handler as _;
@@ -197,6 +198,18 @@ async fn a_clients_error_between_messages_fails_one_call_and_rejects_nothing() {
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn a_socket_without_a_grant_names_its_server() {
     run_socket_cases(&[("denied", "")]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn headers_are_pairs_and_can_be_read_by_name() {
+    let pairs = [("type", "order"), ("type", "refund"), ("length", "9"), ("7", "x")];
+    let mut call = common::invocation("named-headers", "");
+    Arc::make_mut(&mut call.message).headers =
+        pairs.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+
+    let report = Probe::of("javascript").await.handler.version().call(call).await;
+    assert_eq!(description(&report), json!(["order", null, 4, pairs]).to_string());
 }
 
 #[tokio::test]
