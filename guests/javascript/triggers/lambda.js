@@ -159,8 +159,8 @@ function createContext(callback) {
       functionVersion,
       memoryLimitInMB: String(memoryLimit),
       invokedFunctionArn: `arn:pumphouse:lambda:${process.env.AWS_REGION ?? ""}::function:${functionName}`,
-      logGroupName: "",
-      logStreamName: "",
+      logGroupName: functionName,
+      logStreamName: functionVersion,
       callbackWaitsForEmptyEventLoop: true,
       getRemainingTimeInMillis: () => Number(host.getContext().remainingMilliseconds),
     };

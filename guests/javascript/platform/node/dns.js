@@ -1,9 +1,12 @@
 // node:dns, for libraries that look up a name before they connect. The handler's own code can't import it.
 //
 // A handler's grants list the allowed servers by name. So the Pumphouse host must get the name when a socket connects,
-// and resolves it itself. Therefore `lookup` returns the name in place of an address. Queries for records fail with
-// ENOTIMP, which makes nodemailer fall back to `lookup`.
+// and resolves it itself. Therefore `lookup` returns a granted name in place of an address, and fails for any other.
+// Queries for records fail with ENOTIMP, which makes nodemailer fall back to `lookup`.
+import serverNames from "pumphouse:system/server-names@1.0.0";
+
 import { hooks } from "../../engine/hooks.js";
+import { throwIfBuilding } from "../../engine/snapshot.js";
 import { isIP } from "./net.js";
 import { UNSUPPORTED, refuseOthers, unsupportedError } from "./unsupported.js";
 
@@ -16,6 +19,12 @@ function queryError(name) {
 }
 
 function find(name, options) {
+  throwIfBuilding();
+  if (!isIP(name) && !serverNames.isGranted(String(name).toWellFormed())) {
+    const advice = "to connect to this server, add it to `grants.tcp`; for its address, ask a DNS service over HTTPS";
+    throw Object.assign(unsupportedError(`looking up ${name}`, advice), { hostname: name });
+  }
+
   const found = { address: name, family: isIP(name) || 4 };
   if (!options?.all) return found;
   // For a name, we return no addresses, and nodemailer then connects to the name. If the list had an entry, nodemailer
@@ -24,7 +33,12 @@ function find(name, options) {
 }
 
 function lookup(name, options, callback = options) {
-  const found = find(name, options);
+  let found;
+  try {
+    found = find(name, options);
+  } catch (error) {
+    return process.nextTick(callback, error);
+  }
   if (Array.isArray(found)) process.nextTick(callback, null, found);
   else process.nextTick(callback, null, found.address, found.family);
 }

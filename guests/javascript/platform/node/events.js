@@ -2,11 +2,13 @@
 import EventEmitter from "events";
 
 const { once } = EventEmitter;
+const errorMonitor = Symbol("events.errorMonitor");
 
 // A faster `emit` for events with one listener or none, which are most. The package's own copies the arguments in a
 // slow loop.
 const { emit } = EventEmitter.prototype;
 EventEmitter.prototype.emit = function (name, ...values) {
+  if (name === "error" && this._events?.[errorMonitor]) this.emit(errorMonitor, ...values);
   const listener = this._events?.[name];
   if (listener === undefined && name !== "error") return false;
   if (typeof listener !== "function") return emit.call(this, name, ...values);
@@ -22,7 +24,7 @@ export function abortError(signal) {
 }
 
 export default Object.assign(EventEmitter, {
-  errorMonitor: Symbol("events.errorMonitor"),
+  errorMonitor,
   getEventListeners: (emitter, name) => emitter.listeners(name),
   setMaxListeners: (count, ...emitters) => emitters.forEach((emitter) => emitter.setMaxListeners?.(count)),
 

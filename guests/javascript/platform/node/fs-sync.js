@@ -1,4 +1,6 @@
 // The synchronous functions of node:fs. fs.js derives the forms with callbacks and promises from them.
+import modes from "pumphouse:system/file-modes@1.0.0";
+
 import {
   fileError,
   readAt,
@@ -14,8 +16,10 @@ import { toBytes } from "../web/text.js";
 import { asBuffer } from "./buffer.js";
 import { constants } from "./fs-constants.js";
 import paths from "./path.js";
+import { parseMode } from "./process.js";
 
-const { COPYFILE_EXCL, O_APPEND, O_CREAT, O_EXCL, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY, W_OK } = constants;
+const { COPYFILE_EXCL, O_APPEND, O_CREAT, O_EXCL, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY } = constants;
+const { S_IFDIR, S_IFREG, W_OK, X_OK } = constants;
 
 const resolve = (path) =>
   paths.resolve(path instanceof URL ? decodeURIComponent(path.pathname) : path instanceof Buffer ? String(path) : path);
@@ -44,14 +48,24 @@ class Entry {
   }
 }
 
-function toStatus({ type, size, dataModificationTimestamp: time }) {
-  const mtimeMs = time ? Number(time.seconds) * 1000 + time.nanoseconds / 1e6 : 0;
-  return new Entry(type, { size: Number(size), mtimeMs, mtime: new Date(mtimeMs) });
+/** Takes the results of WASI's `stat` and `metadata-hash`. A file has only one time, that of its last change. */
+function toStatus({ type, size, dataModificationTimestamp: time }, { lower: ino }, options) {
+  const convert = options?.bigint ? BigInt : Number;
+  const mode = (type === "directory" ? S_IFDIR : S_IFREG) | modes.getMode(BigInt(ino));
+  const numbers = Object.entries({ dev: 1, ino, mode, nlink: 1, uid: 0, gid: 0, size });
+  const status = new Entry(type, Object.fromEntries(numbers.map(([name, value]) => [name, convert(value)])));
+
+  const milliseconds = time ? Number(time.seconds) * 1000 + Math.floor(time.nanoseconds / 1e6) : 0;
+  for (const name of ["atime", "mtime", "ctime", "birthtime"])
+    Object.assign(status, { [name]: new Date(milliseconds), [`${name}Ms`]: convert(milliseconds) });
+  return status;
 }
 
 export function statSync(path, options) {
   try {
-    return toStatus(withFolder(resolve(path), (folder, name) => folder.statAt({}, name)));
+    return withFolder(resolve(path), (folder, name) =>
+      toStatus(folder.statAt({}, name), folder.metadataHashAt({}, name), options),
+    );
   } catch (error) {
     if (options?.throwIfNoEntry !== false || error.code !== "ENOENT") throw error;
   }
@@ -64,7 +78,8 @@ export const realpathSync = (path) => {
 };
 
 export function accessSync(path, mode = 0) {
-  statSync(path);
+  const status = statSync(path);
+  if (mode & X_OK && !(status.mode & 0o111)) throw fileError("access", path);
   if (mode & W_OK && !`${resolve(path)}/`.startsWith("/tmp/")) throw fileError("read-only", path);
 }
 
@@ -93,14 +108,16 @@ function parseFlags(text) {
   return access | { r: 0, w: O_CREAT | O_TRUNC, a: O_CREAT | O_APPEND }[text[0]] | (text[1] === "x" ? O_EXCL : 0);
 }
 
-export function openSync(path, flags = "r") {
+export function openSync(path, flags = "r", mode) {
   const bits = typeof flags === "number" ? flags : parseFlags(flags);
   throwIfLeftOut(resolve(path));
   const has = (flag) => (bits & flag) !== 0;
   const how = { create: has(O_CREAT), truncate: has(O_TRUNC), exclusive: has(O_EXCL) };
+  const newMode = how.create && !existsSync(path) ? applyUmask(mode ?? 0o666) : undefined;
   const file = withFolder(resolve(path), (folder, name) =>
     folder.openAt({}, name, how, { read: !has(O_WRONLY), write: has(O_WRONLY | O_RDWR) }),
   );
+  if (newMode !== undefined) chmodSync(path, newMode);
   openFiles.set(++lastDescriptor, { file, path, position: 0, appends: has(O_APPEND) });
   return lastDescriptor;
 }
@@ -110,12 +127,18 @@ export function closeSync(descriptor) {
   openFiles.delete(descriptor);
 }
 
-export const fstatSync = (descriptor) => withOpenFile(descriptor, ({ file }) => toStatus(file.stat()));
+export const fstatSync = (descriptor, options) =>
+  withOpenFile(descriptor, ({ file }) => toStatus(file.stat(), file.metadataHash(), options));
 export const fsyncSync = () => {};
 
-// `chmod` only checks that the file exists. Files have no permissions, because only their instance can see them.
-export const chmodSync = (path) => void statSync(path);
-export const fchmodSync = (descriptor) => void fstatSync(descriptor);
+const applyUmask = (mode) => parseMode(mode) & ~process.umask();
+
+function setMode({ ino }, mode, path) {
+  if (!modes.setMode(BigInt(ino), parseMode(mode))) throw fileError("read-only", path);
+}
+
+export const chmodSync = (path, mode) => setMode(statSync(path), mode, path);
+export const fchmodSync = (descriptor, mode) => setMode(fstatSync(descriptor), mode, descriptor);
 
 /** Whether a read or write names a position. With null or -1, it continues where the last one ended. */
 const isPosition = (position) => position != null && position >= 0;
@@ -173,11 +196,11 @@ export function readFileSync(file, options) {
 }
 
 export function writeFileSync(file, data, options) {
-  const { encoding, flag = "w" } = optionsOf(options);
+  const { encoding, flag = "w", mode } = optionsOf(options);
   const bytes = bytesOf(data, encoding);
   if (typeof file === "number") return void writeSync(file, bytes);
 
-  const descriptor = openSync(file, flag);
+  const descriptor = openSync(file, flag, mode);
   try {
     writeSync(descriptor, bytes);
   } finally {
@@ -186,8 +209,11 @@ export function writeFileSync(file, data, options) {
 }
 
 export const appendFileSync = (path, data, options) => writeFileSync(path, data, { flag: "a", ...optionsOf(options) });
-export const copyFileSync = (from, to, mode) =>
-  writeFileSync(to, readFileSync(from), { flag: mode & COPYFILE_EXCL ? "wx" : "w" });
+
+export function copyFileSync(from, to, flags) {
+  writeFileSync(to, readFileSync(from), { flag: flags & COPYFILE_EXCL ? "wx" : "w" });
+  chmodSync(to, statSync(from).mode);
+}
 
 export function cpSync(from, to, options = {}) {
   [from, to] = [resolve(from), resolve(to)];
@@ -238,13 +264,15 @@ export function mkdirSync(path, options) {
 
   // With `recursive`, Node returns the first folder that it had to create.
   const first = options?.recursive && (mkdirSync(paths.dirname(folder), options) ?? folder);
+  const mode = applyUmask((typeof options === "object" ? options?.mode : options) ?? 0o777);
   withFolder(folder, (parent, name) => parent.createDirectoryAt(name));
+  chmodSync(folder, mode);
   return first || undefined;
 }
 
 export function mkdtempSync(prefix) {
   const path = prefix + randomUUID().slice(0, 6);
-  mkdirSync(path);
+  mkdirSync(path, 0o700);
   return path;
 }
 

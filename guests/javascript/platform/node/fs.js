@@ -30,13 +30,18 @@ function withSystemCall(syscall, action) {
   };
 }
 
+/** Takes the place of a missing callback, so that a failure isn't lost. */
+function throwIfError(error) {
+  if (error) throw error;
+}
+
 // For example, `readFileSync` gives `fs.promises.readFile`, and `fs.readFile` with a callback.
 for (const syncName of Object.keys(sync)) {
   const name = syncName.replace(/Sync$/, "");
   const action = (fs[syncName] = withSystemCall(SYSTEM_CALLS[name] ?? name, sync[syncName]));
   promises[name] = async (...values) => action(...values);
   fs[name] = (...values) => {
-    const done = typeof values.at(-1) === "function" ? values.pop() : () => {};
+    const done = typeof values.at(-1) === "function" ? values.pop() : throwIfError;
     try {
       // The callbacks of `read` and `write` also get the buffer.
       const extra = name === "read" || name === "write" ? [values[1]] : [];
@@ -50,7 +55,7 @@ for (const syncName of Object.keys(sync)) {
 fs.realpath.native = fs.realpath;
 fs.realpathSync.native = fs.realpathSync;
 fs.exists = (path, done) => process.nextTick(done, sync.existsSync(path));
-promises.open = async (path, flags) => new FileHandle(fs.openSync(path, flags));
+promises.open = async (...values) => new FileHandle(fs.openSync(...values));
 
 class FileHandle {
   constructor(descriptor) {
@@ -71,7 +76,8 @@ class FileHandle {
   readFile = (options) => promises.readFile(this.fd, options);
   writeFile = (data, options) => promises.writeFile(this.fd, data, options);
   appendFile = this.writeFile;
-  stat = () => promises.fstat(this.fd);
+  stat = (options) => promises.fstat(this.fd, options);
+  chmod = (mode) => promises.fchmod(this.fd, mode);
   sync = () => promises.fsync(this.fd);
 
   async close() {
@@ -85,7 +91,7 @@ class FileHandle {
 }
 
 /** Returns the options with which a stream opens its file, and closes it at the end. */
-function lifecycle(path, flags, descriptor) {
+function lifecycle(path, flags, descriptor, mode) {
   return {
     construct(done) {
       const opened = (error, fd) => {
@@ -93,7 +99,7 @@ function lifecycle(path, flags, descriptor) {
         done(error);
         if (!error) this.emit("open", fd);
       };
-      if (descriptor == null) fs.open(path, flags, opened);
+      if (descriptor == null) fs.open(path, flags, mode, opened);
       else opened(null, descriptor);
     },
     destroy(error, done) {
@@ -132,8 +138,8 @@ Object.assign(Object.setPrototypeOf(ReadStream.prototype, Stream.Readable.protot
 
 function WriteStream(path, options) {
   if (!(this instanceof WriteStream)) return new WriteStream(path, options);
-  const { encoding, fd, start, flags = "w" } = optionsOf(options);
-  Stream.Writable.call(this, { defaultEncoding: encoding, ...lifecycle(path, flags, fd) });
+  const { encoding, fd, start, flags = "w", mode } = optionsOf(options);
+  Stream.Writable.call(this, { defaultEncoding: encoding, ...lifecycle(path, flags, fd, mode) });
   Object.assign(this, { path, start, bytesWritten: 0 });
 }
 

@@ -30,6 +30,7 @@ const CONNECTION_OPTIONS = [
   "localAddress",
   "lookup",
   "createConnection",
+  "checkServerIdentity",
 ];
 
 /**
@@ -42,6 +43,8 @@ function checkConnection({ agent, ...own }) {
   const options = { ...agent?.options, ...own };
   const isSet = (name) => {
     const value = own[name] ?? agent?.options?.[name];
+    // The package `got` always passes Node's own check, which the host does too.
+    if (name === "checkServerIdentity") return value != null && value !== require("./tls.js").checkServerIdentity;
     return value != null && !(name === "ciphers" && ONLY_STRONG_CIPHERS.test(value));
   };
   const refused = CONNECTION_OPTIONS.find(isSet) ?? (options.rejectUnauthorized === false && "rejectUnauthorized");

@@ -20,6 +20,7 @@ const MODULES = {
     constants: { MAX_LENGTH: 2 ** 31 - 1, MAX_STRING_LENGTH: 2 ** 29 },
   }),
   child_process: () => refuseOthers("child_process", { spawnSync }),
+  cluster: () => refuseOthers("cluster", { isPrimary: true, isMaster: true, isWorker: false, worker: undefined }),
   console: () => console,
   constants: () => load("fs").constants,
   crypto: () => require("./crypto.js"),
@@ -69,7 +70,7 @@ const MODULES = {
 export const defineModule = (name, create) => void (MODULES[name] = create);
 
 /** Modules that libraries can import, but of which nothing works. */
-const EMPTY_MODULES = "cluster dgram domain http2 inspector readline/promises repl vm".split(" ");
+const EMPTY_MODULES = "dgram domain http2 inspector readline/promises repl vm".split(" ");
 
 /**
  * Always fails. As in Node, it returns the error instead of throwing it, because callers check the result to choose
@@ -82,9 +83,17 @@ function spawnSync() {
 
 /**
  * Some clients limit the size of responses by the size of the heap, so we report the handler's memory limit as the
- * heap's size.
+ * heap's limit.
  */
-const getHeapStatistics = () => ({ heap_size_limit: load("os").totalmem() });
+function getHeapStatistics() {
+  const [limit, { heapTotal, heapUsed }] = [load("os").totalmem(), process.memoryUsage()];
+  return {
+    heap_size_limit: limit,
+    total_heap_size: heapTotal,
+    used_heap_size: heapUsed,
+    total_available_size: limit - heapTotal,
+  };
+}
 
 const loaded = new Map();
 

@@ -96,6 +96,25 @@ function output(fd, level) {
   return Object.assign(new EventEmitter(), { fd, write, writable: true, isTTY: false });
 }
 
+let umask = 0o022;
+
+/** Node takes a file's mode as a number, or as octal digits. */
+export function parseMode(mode) {
+  if (typeof mode === "string" && /^[0-7]+$/.test(mode)) return parseInt(mode, 8);
+  if (Number.isInteger(mode) && mode >= 0) return mode;
+  throw Object.assign(new TypeError(`invalid mode ${mode}; use a number such as 0o644`), {
+    code: "ERR_INVALID_ARG_VALUE",
+  });
+}
+
+/** The options are either an object, or a type and a code. */
+function emitWarning(warning, options, code) {
+  console.warn(warning);
+  const { type = "Warning", ...fields } = typeof options === "string" ? { type: options, code } : (options ?? {});
+  const error = warning instanceof Error ? warning : Object.assign(new Error(warning), { name: type }, fields);
+  nextTick(() => process.emit("warning", error));
+}
+
 // The version of Node that we claim to be, because libraries choose their code by it.
 const VERSION = "22.22.0";
 
@@ -116,9 +135,13 @@ export const process = Object.assign(new EventEmitter(), {
   stdout: output(1, "info"),
   stderr: output(2, "error"),
   cwd: () => "/",
-  umask: () => 0o022,
+  umask(mask) {
+    const previous = umask;
+    if (mask !== undefined) umask = parseMode(mask) & 0o777;
+    return previous;
+  },
   uptime: () => elapsed() / 1000,
-  emitWarning: (warning) => console.warn(warning),
+  emitWarning,
   exit: refuse("process.exit()", "return or throw"),
   memoryUsage() {
     // componentize-qjs provides this global.

@@ -4,12 +4,13 @@ import { percentDecode } from "../web/url.js";
 export const escape = (text) => encodeURIComponent(text);
 export const unescape = percentDecode;
 
-export function parse(text, separator, equals) {
+export function parse(text, separator, equals, options) {
+  const decode = options?.decodeURIComponent ?? percentDecode;
   const fields = Object.create(null);
   equals ||= "=";
   for (const field of typeof text === "string" ? text.split(separator || "&").filter(Boolean) : []) {
     const [first, ...rest] = field.split(equals);
-    const [name, value] = [first, rest.join(equals)].map((part) => percentDecode(part.replaceAll("+", " ")));
+    const [name, value] = [first, rest.join(equals)].map((part) => decode(part.replaceAll("+", "%20")));
     fields[name] = name in fields ? [fields[name], value].flat() : value;
   }
   return fields;

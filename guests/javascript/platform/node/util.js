@@ -29,7 +29,12 @@ function formatter() {
   return loaded;
 }
 
-const inspect = Object.assign((...values) => formatter().inspect(...values), {
+function inspectWithDefaults(...values) {
+  formatter().inspect.defaultOptions = inspect.defaultOptions;
+  return formatter().inspect(...values);
+}
+
+const inspect = Object.assign(inspectWithDefaults, {
   custom: Symbol.for("nodejs.util.inspect.custom"),
   defaultOptions: {},
 });

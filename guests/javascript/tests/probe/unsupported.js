@@ -14,6 +14,7 @@ const uses = {
   calendar: () => new Date(0).toLocaleDateString("en-US", { calendar: "hebrew" }),
   dateRange: () => new Intl.DateTimeFormat().formatRange(0, 1),
   authority: () => https.request("https://example.com", { agent: new https.Agent({ ca: "…" }) }),
+  identity: () => https.request("https://example.com", { checkServerIdentity: () => new Error("not pinned") }),
   insecure: () => https.request("https://example.com", { rejectUnauthorized: false }),
   host: () => fetch("https://example.com", { headers: { host: "example.org" } }),
   port: () => https.request("https://example.com:9200", { headers: { host: "example.com:443" } }),

@@ -9,6 +9,7 @@ export * as lifecycle from "./cases/lifecycle.js";
 export * as loading from "./cases/loading.js";
 export * as logging from "./cases/logging.js";
 export * as money from "./cases/money.js";
+export * as options from "./cases/options.js";
 export * as processes from "./cases/processes.js";
 export * as sockets from "./cases/sockets.js";
 export * as streams from "./cases/streams.js";

@@ -82,13 +82,18 @@ export function findsTheLoopbackInterface() {
 export const looksUpLocalhost = () => loadBuiltin("dns/promises").lookup("localhost", { family: 4 });
 
 export function unknownNameHasNoAddress() {
-  return loadBuiltin("dns/promises").lookup("no-such-host.invalid").catch((error) => {
-    if (!["ENOTFOUND", "EAI_AGAIN"].includes(error.code)) throw error;
-    return "no address";
-  });
+  return loadBuiltin("dns/promises")
+    .lookup("no-such-host.invalid")
+    .catch((error) => {
+      if (!["ENOTFOUND", "EAI_AGAIN"].includes(error.code)) throw error;
+      return "no address";
+    });
 }
 
-export const ownsItsFiles = () => [fs.statSync(createFile()).uid === process.getuid(), os.userInfo().uid === process.getuid()];
+export const ownsItsFiles = () => [
+  fs.statSync(createFile()).uid === process.getuid(),
+  os.userInfo().uid === process.getuid(),
+];
 
 export function keepsTheModeAfterChmod() {
   const file = createFile();
