@@ -129,8 +129,9 @@ func (c *RawConnection) query(statement string, parameters []RawParameter) (*Raw
 
 	const byDefault = 0 // the case of `autocommit` in sql.wit
 	server, database, settings := arguments.text(c.Server), arguments.text(c.Database), arguments.text(c.settings)
-	text, reply := arguments.text(statement), new(abiReply)
-	abiRun(c.ID, server.data, server.len, database.data, database.len, 0, 0, settings.data, settings.len, byDefault,
+	options, text, reply := arguments.text(c.Options), arguments.text(statement), new(abiReply)
+	abiRun(c.ID, server.data, server.len, database.data, database.len, options.data, options.len,
+		settings.data, settings.len, byDefault,
 		text.data, text.len, unsafe.Pointer(unsafe.SliceData(list)), uint32(len(list)), true, unsafe.Pointer(reply))
 	defer runtime.KeepAlive(kept) // another goroutine may call release while the result is copied
 

@@ -64,7 +64,9 @@ type RawConnection struct {
 	ID uint32
 	// Server and Database are the names that the program has given, if any.
 	Server, Database string
-	settings         string
+	// Options are its default settings, in the form of libpq's `options`.
+	Options  string
+	settings string
 }
 
 // Query runs any statement, including BEGIN and COMMIT. Values are in PostgreSQL's text format.

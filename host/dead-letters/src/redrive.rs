@@ -16,7 +16,9 @@ use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{Event, PublishError, Sink};
 use pumphouse_contract::routing::{MessageFields, is_all_handlers};
 use pumphouse_contract::{DeadLetterResult, Message, Outgoing, TextError};
-use pumphouse_pump::{BindingSettings, DeduplicationKey, Pump, Recipients, RedriveError};
+use pumphouse_pump::{
+    BindingSettings, DeduplicationKey, Pump, Recipients, RedriveError, may_repeat_write,
+};
 use pumphouse_store::dead_letters::{DeadLetter, Entry, JobRequest, Redrive, RedriveFailure, Via};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
@@ -34,6 +36,8 @@ const PUBLISH_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_TEXT_BYTES: usize = 1024;
 const NOT_STARTED: &str = "the subscription has not started; `pumphouse status` says why";
 const COMMITTED: &str = "its transaction is committed, and would be repeated; use --via handler";
+const REPEATS_WRITE: &str = "its call has made an HTTP write after a commit that is rolled back, \
+    so a redrive could repeat that write; discard it, or add --force";
 const UNMATCHED: &str =
     "it matches the `when` of no handler; change the configuration, or use --with-body";
 const UNMATCHED_BY_NAMED: &str = "it matches the `when` of no handler in --to-handler";
@@ -79,6 +83,12 @@ impl<'a> Redriver<'a> {
         // handled twice.
         if letter.entry.is_duplicate && !self.options.force {
             return Err(Duplicate);
+        }
+        let Entry { error, redrive_error, .. } = &letter.entry;
+        let is_risky =
+            may_repeat_write(error) || redrive_error.as_deref().is_some_and(may_repeat_write);
+        if is_risky && !self.options.force {
+            return Err(Unresolved::failed(REPEATS_WRITE));
         }
 
         let subscription = self.subscription_for(&letter.entry)?.to_owned();
@@ -202,6 +212,9 @@ impl<'a> Redriver<'a> {
         let why = match pump.has_mark(message, to).await {
             Some(true) if self.options.body.is_some() => {
                 "its transaction is committed, so the handler won't be called; redrive it without --with-body"
+            }
+            Some(false) if is_committed && self.options.body.is_some() && !self.options.force => {
+                "its transaction is committed, so a new body would apply it twice; redrive it without --with-body"
             }
             Some(false) if is_committed && !self.options.force => {
                 "its transaction is committed, but this host has neither its mark nor its unsent messages, so a redrive would apply it twice; use the host that rejected it, discard it, or add --force"

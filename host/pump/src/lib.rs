@@ -78,6 +78,7 @@ mod status;
 mod waiter;
 mod window;
 
+pub use binding::undone_commit::may_repeat_write;
 pub use clock::SystemClock;
 pub use effects::CallEffects;
 pub use effects::pending::PendingMessages;

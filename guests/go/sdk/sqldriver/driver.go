@@ -12,12 +12,9 @@
 package sqldriver
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
-	"net/url"
-	"regexp"
 	"strings"
 	"sync/atomic"
 
@@ -28,29 +25,11 @@ func init() { sql.Register("pumphouse", hostDriver{}) }
 
 type hostDriver struct{}
 
-var (
-	lastID atomic.Uint32
-	// keyword matches the parts of an address such as "host=a dbname=b" that say where a connection leads.
-	keyword = regexp.MustCompile(`(?:^|\s)(host|port|dbname)\s*=\s*'?([^\s']*)`)
-)
+var lastID atomic.Uint32
 
-// Open ignores where the address leads, because `grants.database` decides that. But the host refuses connections that
-// are meant for different databases.
 func (hostDriver) Open(address string) (driver.Conn, error) {
-	parts := map[string]string{}
-	if parsed, err := url.Parse(address); err == nil && parsed.Host != "" {
-		parts["host"], parts["port"] = parsed.Hostname(), parsed.Port()
-		parts["dbname"] = strings.TrimPrefix(parsed.Path, "/")
-	} else {
-		for _, match := range keyword.FindAllStringSubmatch(address, -1) {
-			parts[match[1]] = match[2]
-		}
-	}
-
-	raw := pumphouse.RawConnection{ID: lastID.Add(1), Database: parts["dbname"]}
-	if parts["host"] != "" {
-		raw.Server = parts["host"] + ":" + cmp.Or(parts["port"], "5432")
-	}
+	raw := parseAddress(address)
+	raw.ID = lastID.Add(1)
 	return &conn{raw: raw}, nil
 }
 

@@ -53,6 +53,12 @@ func checkTransactions() {
 
 	_, err = db.BeginTx(context.Background(), &sql.TxOptions{Isolation: sql.LevelSerializable})
 	expect(err != nil, true)
+
+	for _, address := range []string{"postgres://?sslmode=require&app.name=a%20b", "user=u app.name='a b'"} {
+		var name string
+		expect(must(sql.Open("pumphouse", address)).QueryRow("SHOW app.name").Scan(&name), nil)
+		expect(name, "a b")
+	}
 }
 
 var stale *sql.Tx

@@ -6,6 +6,8 @@
 import { openResources } from "../../engine/event-loop.js";
 import { execute, statusOf } from "./statement.js";
 
+const BEGIN = /^\s*(begin|start)\b/i;
+
 let current;
 
 /** Returns the session of the current call, and creates it at its first use. */
@@ -23,7 +25,7 @@ class Session {
 
   /** Runs a connection's statements when it is that connection's turn. Returns a promise for their results. */
   query(connection, text, parameters, isScript) {
-    return this.#schedule(connection, () => execute(connection, text, parameters, isScript));
+    return this.#schedule(connection, () => execute(connection, text, parameters, isScript), BEGIN.test(text));
   }
 
   /** Whether the connection has an open transaction, or waits for another one's transaction to end. */
@@ -42,11 +44,13 @@ class Session {
   }
 
   /**
-   * Runs the oldest waiting action, and returns whether there was one. The event loop calls this when nothing else can
-   * happen, because the open transaction then waits for that action.
+   * Runs a waiting action, and returns whether there was one. The event loop calls this when nothing else can happen,
+   * because the open transaction then waits for an action. That is rarely a BEGIN, so other connections go first.
    */
   stopWaiting() {
-    const task = this.#waiting.shift();
+    const beginning = new Set(this.#waiting.filter((task) => task.isBegin).map((task) => task.connection));
+    const at = this.#waiting.findIndex(({ connection }) => !beginning.has(connection));
+    const [task] = this.#waiting.splice(Math.max(at, 0), 1);
     this.#runFrom(task);
     return task !== undefined;
   }
@@ -68,9 +72,9 @@ class Session {
     return this.#open.size === 0 || this.#open.has(connection);
   }
 
-  #schedule(connection, action) {
+  #schedule(connection, action, isBegin = false) {
     return new Promise((resolve, reject) => {
-      const task = { connection, action, resolve, reject };
+      const task = { connection, action, isBegin, resolve, reject };
       if (this.#mayRun(connection)) this.#runFrom(task);
       else this.#waiting.push(task);
     });

@@ -113,7 +113,7 @@ pub(crate) struct RedriveOptions {
     /// Call the handler that failed, or publish to the source of a subscription with one handler
     #[arg(long, value_parser = ["handler", "source"], default_value = "handler")]
     pub(crate) via: String,
-    /// Redrive even if that may repeat a committed transaction or a known duplicate
+    /// Redrive even if that may repeat a committed transaction, an HTTP write or a known duplicate
     #[arg(long, hide = true)]
     pub(crate) force: bool,
     /// The subscription for dead letters that the broker moved, or whose subscription was renamed

@@ -144,6 +144,11 @@ impl Pass<'_> {
             }
             _ => name.clone(),
         };
+        let place = if entry.is_committed {
+            format!("{place}, with the messages that its committed call hasn't published")
+        } else {
+            place
+        };
 
         match entry.state {
             _ if self.job.request.dry_run => {

@@ -33,7 +33,7 @@ mod failed_batch;
 mod interruptions;
 mod publisher;
 mod store;
-mod undone_commit;
+pub(crate) mod undone_commit;
 mod unsent;
 
 use std::sync::Arc;

@@ -12,9 +12,17 @@ use pumphouse_contract::{BatchReport, Fault, FaultKind, Outcome};
 
 use super::call_end::Ending;
 
-const ADVICE: &str = "not retried, because that could repeat the HTTP write that followed the \
-    handler's commit, which is rolled back; set `grants.database.transactions` to \"manual\" to keep \
-    such commits, or to \"per_call\" to retry anyway";
+/// Dead letters are recognized by this text, so it must not change.
+const CAUSE: &str = "not retried, because that could repeat the HTTP write";
+const ADVICE: &str = "that followed the handler's commit, which is rolled back; set \
+    `grants.database.transactions` to \"manual\" to keep such commits, or to \"per_call\" to retry anyway";
+
+/// Whether a dead letter with this error was rejected because another call could repeat an HTTP
+/// write (T-9).
+#[must_use]
+pub fn may_repeat_write(error: &str) -> bool {
+    error.contains(CAUSE)
+}
 
 /// The fault that rejects the call's messages. `None` if no other call would follow.
 pub(super) fn find_fault(report: &BatchReport, ending: &Ending, is_canary: bool) -> Option<Fault> {
@@ -32,5 +40,5 @@ pub(super) fn find_fault(report: &BatchReport, ending: &Ending, is_canary: bool)
         }
         (_, Ok(_)) => Fault::new(FaultKind::Error, "the handler didn't acknowledge"),
     };
-    Some(Fault { detail: format!("{ADVICE}; the failure was: {}", fault.detail), ..fault })
+    Some(Fault { detail: format!("{CAUSE} {ADVICE}; the failure was: {}", fault.detail), ..fault })
 }

@@ -1,14 +1,21 @@
 //! Notices if a program's connections are meant for different databases. All of them reach the
 //! granted one, so its rows would silently come from the wrong place, or go there.
 //!
-//! An instance remembers the addresses, because a program may choose a database for each message.
+//! All instances of a version share the addresses, because a program may choose a database for each
+//! message, and a retry gets a new instance.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::errors::{NOT_SUPPORTED, Result, error};
 
 const ADVICE: &str = "use one handler for each, or connect through `grants.tcp`";
 
+/// The servers and the database that a version's connections have named. Clones share them.
+#[derive(Clone, Default)]
+pub struct Addresses(Arc<Mutex<Names>>);
+
 #[derive(Default)]
-pub(crate) struct Addresses {
+struct Names {
     database: Option<String>,
     server: Option<String>,
     has_several_servers: bool,
@@ -18,16 +25,18 @@ pub(crate) struct Addresses {
 
 impl Addresses {
     /// An empty name agrees with any other.
-    pub(crate) fn add(&mut self, server: &str, database: &str) -> Result<()> {
-        self.has_several_servers |= find_other(&mut self.server, server).is_some();
-        let Some(first) = find_other(&mut self.database, database) else { return Ok(()) };
+    pub(crate) fn add(&self, server: &str, database: &str) -> Result<()> {
+        let names = &mut *self.names();
+        names.has_several_servers |= find_other(&mut names.server, server).is_some();
+        let Some(first) = find_other(&mut names.database, database) else { return Ok(()) };
         let problem =
             format!("a handler has one database, but its connections name {first} and {database}");
         Err(error(NOT_SUPPORTED, format!("{problem}; {ADVICE}")))
     }
 
-    pub(crate) fn add_write(&mut self, server: &str) -> Result<()> {
-        let Some(first) = find_other(&mut self.writing_server, server) else { return Ok(()) };
+    pub(crate) fn add_write(&self, server: &str) -> Result<()> {
+        let names = &mut *self.names();
+        let Some(first) = find_other(&mut names.writing_server, server) else { return Ok(()) };
         let problem = format!(
             "a handler has one database, but its connections write to {first} and {server}"
         );
@@ -35,7 +44,11 @@ impl Addresses {
     }
 
     pub(crate) fn has_several_servers(&self) -> bool {
-        self.has_several_servers
+        self.names().has_several_servers
+    }
+
+    fn names(&self) -> MutexGuard<'_, Names> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

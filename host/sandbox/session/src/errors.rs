@@ -6,7 +6,6 @@ pub(crate) type Result<T> = std::result::Result<T, Box<SqlError>>;
 
 pub(crate) const NOT_SUPPORTED: &str = "0A000";
 pub(crate) const ACTIVE_TRANSACTION: &str = "25001";
-pub(crate) const READ_ONLY: &str = "25006";
 pub(crate) const NO_TRANSACTION: &str = "25P01";
 pub(crate) const FAILED_TRANSACTION: &str = "25P02";
 pub(crate) const INVALID_SAVEPOINT: &str = "3B001";

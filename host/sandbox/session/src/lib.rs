@@ -13,7 +13,7 @@
 //! - `addresses` notices connections that are meant for different databases.
 //! - `settings` gives the server the settings of the connection that runs.
 //! - `savepoints` builds the connections' transactions from savepoints, and `visibility` notices if
-//!   one of them reads another's uncommitted changes. With manual transactions, `manual` lets the
+//!   one of them reads another's uncommitted changes, or passes its locks. With manual transactions, `manual` lets the
 //!   connections take turns instead.
 
 mod addresses;
@@ -31,14 +31,13 @@ mod visibility;
 
 use pumphouse_contract::ports::{Parameter, QueryResult, Queryable, SqlError, TransactionStatus};
 
-use crate::addresses::Addresses;
+pub use crate::addresses::Addresses;
 use crate::runner::Runner;
 use crate::server::Server;
 use crate::state::CallState;
 pub use crate::state::{Autocommit, Connection};
 
 /// The connections of one instance of a handler.
-#[derive(Default)]
 pub struct Session {
     addresses: Addresses,
     call: CallState,
@@ -55,6 +54,12 @@ pub struct Request<'a> {
 }
 
 impl Session {
+    /// `addresses` are those of the handler's version.
+    #[must_use]
+    pub fn new(addresses: Addresses) -> Self {
+        Self { addresses, call: CallState::default() }
+    }
+
     /// Runs statements until one fails, and returns a result for each. Updates the connection's
     /// `settings`, even after an error.
     ///
@@ -67,7 +72,7 @@ impl Session {
         connection: &mut Connection,
         request: Request<'_>,
     ) -> Result<Vec<QueryResult>, Box<SqlError>> {
-        let runner = Runner::new(Server(server), &mut self.addresses, &mut self.call, connection);
+        let runner = Runner::new(Server(server), &self.addresses, &mut self.call, connection);
         runner.run(request.text, request.parameters, request.is_script).await
     }
 

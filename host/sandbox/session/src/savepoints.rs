@@ -21,11 +21,15 @@ use crate::errors::{NOT_SUPPORTED, Result, error};
 use crate::server::Server;
 use crate::settings::ServerSettings;
 use crate::statement::Effect;
-use crate::visibility::Visibility;
+use crate::visibility::{Claims, Visibility};
 
 /// The server holds a lock for each savepoint, so they must not pile up. Releasing savepoints
 /// *joins* their segments into one. To save round trips, we wait until this many can be joined.
 const JOINED_SEGMENTS: usize = 32;
+
+/// For this many of a call's transactions, we tell their writes from the earlier ones of the same
+/// connection. That costs a round trip each, which a long loop of commits shouldn't pay.
+const EXACT_TRANSACTIONS: u64 = 8;
 
 /// The server gives an id to the transaction and to each open savepoint, up to the last one that
 /// has written, and holds a lock on each id.
@@ -69,8 +73,9 @@ pub(crate) struct Savepoints {
     /// Whether a statement in the last segment has failed. The server then takes only a rollback.
     has_failed: bool,
     visibility: Visibility,
-    /// The connection that has last written, unless `visibility` has counted that.
-    uncounted_writer: Option<u32>,
+    /// The transaction and the connection that have last written, unless `visibility` has counted
+    /// that.
+    uncounted_writer: Option<(u64, u32)>,
 }
 
 impl Savepoints {
@@ -120,10 +125,13 @@ impl Savepoints {
             self.leave(server, settings, transaction).await?;
         }
 
-        // Otherwise, another connection's committed writes could later count as this transaction's.
-        if self.is_isolated(transaction) && self.uncounted_writer.is_some_and(|it| it != connection)
+        // Otherwise, committed writes could later count as this transaction's.
+        if let Some((writer, its_connection)) = self.uncounted_writer
+            && self.is_isolated(transaction)
+            && writer != transaction
+            && (its_connection != connection || transaction <= EXACT_TRANSACTIONS)
         {
-            self.compare(server, transaction, false).await?;
+            self.compare(server, transaction, Claims::default()).await?;
         }
 
         if self.segments.pop_if(|last| last.owner.is_none()).is_none() {
@@ -158,9 +166,9 @@ impl Savepoints {
         self.resolve(server).await?;
         let last = self.segments.iter().rev().find_map(|segment| segment.owner);
         if let Some(owner) = last.filter(|owner| *owner != next && self.is_isolated(*owner))
-            && self.has_changes(owner)
+            && self.has_claims(owner)
         {
-            self.compare(server, owner, true).await?;
+            self.compare(server, owner, self.claims_of(owner)).await?;
         }
         Ok(())
     }
@@ -170,8 +178,8 @@ impl Savepoints {
         self.has_failed |= is_in_segment;
     }
 
-    /// Records a statement that has succeeded. Fails if it has read another connection's
-    /// uncommitted changes.
+    /// Records a statement that has succeeded. Fails if it has ignored another connection's
+    /// uncommitted changes, or its locks.
     pub(crate) async fn record(
         &mut self,
         server: Server<'_>,
@@ -182,19 +190,19 @@ impl Savepoints {
             last.effect.add(effect);
         }
         if effect.changes || effect.may_change {
-            self.uncounted_writer = Some(connection);
+            self.uncounted_writer = Some((transaction, connection));
         }
         if !self.visibility.must_watch(transaction) {
             return Ok(());
         }
 
-        let Some(table) = self.compare(server, transaction, self.is_isolated(transaction)).await?
+        let Some(problem) = self.compare(server, transaction, self.claims_of(transaction)).await?
         else {
             return Ok(());
         };
         let message = format!(
-            "the statement reads the table {table}, which another connection has changed without \
-             committing; all connections share one transaction, so commit first, or use that connection"
+            "the statement {problem}; all connections share one transaction, so commit first, or \
+             use that connection"
         );
         Err(error(NOT_SUPPORTED, message))
     }
@@ -203,10 +211,10 @@ impl Savepoints {
         &mut self,
         server: Server<'_>,
         transaction: u64,
-        hides: bool,
+        claims: Claims,
     ) -> Result<Option<String>> {
         self.uncounted_writer = None;
-        self.visibility.compare(server, transaction, hides).await
+        self.visibility.compare(server, transaction, claims).await
     }
 
     /// Asks the server whether the segments' functions have changed anything. The answer is exact
@@ -230,6 +238,19 @@ impl Savepoints {
         self.segments.iter().rev().any(|it| it.owner == Some(transaction) && it.effect.changes)
     }
 
+    fn has_locks(&self, transaction: u64) -> bool {
+        self.segments.iter().rev().any(|it| it.owner == Some(transaction) && it.effect.locks)
+    }
+
+    fn has_claims(&self, transaction: u64) -> bool {
+        self.has_changes(transaction) || self.has_locks(transaction)
+    }
+
+    fn claims_of(&self, transaction: u64) -> Claims {
+        let changes = self.is_isolated(transaction);
+        Claims { changes, locks: changes && self.has_locks(transaction) }
+    }
+
     /// Undoes the transaction's work since its last point.
     pub(crate) async fn roll_back(
         &mut self,
@@ -250,7 +271,7 @@ impl Savepoints {
         }
 
         self.undo_from(server, settings, start).await?;
-        if !self.has_changes(transaction) {
+        if !self.has_claims(transaction) {
             self.visibility.forget(transaction);
         }
         Ok(())

@@ -33,6 +33,20 @@ impl Server<'_> {
         }
     }
 
+    /// Only the end of a savepoint can make a transaction writable again. After an error, rolling
+    /// back to an earlier savepoint does that.
+    pub(crate) async fn query_read_only(
+        self,
+        text: &str,
+        parameters: Vec<Parameter>,
+    ) -> Result<QueryResult> {
+        self.execute("SAVEPOINT pumphouse_read").await?;
+        self.execute("SET TRANSACTION READ ONLY").await?;
+        let result = self.query(text, parameters).await?;
+        self.execute("RELEASE pumphouse_read").await?;
+        Ok(result)
+    }
+
     pub(crate) async fn execute(self, text: &str) -> Result<QueryResult> {
         self.query(text, Vec::new()).await
     }

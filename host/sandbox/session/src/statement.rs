@@ -89,6 +89,8 @@ pub(crate) struct Effect {
     pub(crate) changes: bool,
     /// It calls a function, so only the server knows whether it changes something.
     pub(crate) may_change: bool,
+    /// It asks for a lock, for which other connections should wait.
+    pub(crate) locks: bool,
     /// It takes a lock or opens a cursor, which a rollback would end.
     pub(crate) holds: bool,
     /// It does something that should end with its transaction, but that the session can't end.
@@ -99,6 +101,7 @@ impl Effect {
     pub(crate) fn add(&mut self, other: Self) {
         self.changes |= other.changes;
         self.may_change |= other.may_change;
+        self.locks |= other.locks;
         self.holds |= other.holds;
         self.lingers |= other.lingers;
     }
@@ -242,7 +245,8 @@ fn classify_data(first: Token<'_>, mut tokens: Tokens<'_>, parameters: &[Paramet
     let mut effect = Effect {
         changes: !first.is_any(READING) && !first.text.is_empty(),
         may_change: first.is("execute"),
-        holds: first.is_any(&["declare", "lock"]),
+        locks: first.is("lock"),
+        holds: first.is("declare"),
         lingers: false,
     };
 
@@ -255,20 +259,21 @@ fn classify_data(first: Token<'_>, mut tokens: Tokens<'_>, parameters: &[Paramet
         } else if token.is("(") {
             let name = previous.name().filter(|name| !HARMLESS_CALLS.contains(&name.as_str()));
             effect.may_change |= name.is_some();
-            effect.holds |= name.is_some_and(|name| name.contains("advisory_xact"));
+            effect.locks |= name.is_some_and(|name| name.contains("advisory_xact"));
         } else if previous.is_any(&["for", "key"]) {
-            effect.holds |= token.is_any(&["update", "share"]);
+            effect.locks |= token.is_any(&["update", "share"]);
         } else if previous.is("commit") {
             // A temporary table's `ON COMMIT`. Without `IF NOT EXISTS`, creating the table again
             // fails anyway.
             effect.lingers |= token.is("delete") || (token.is("drop") && may_exist);
-        } else if !previous.is(".") && !first.is("lock") {
+        } else if !previous.is_any(&[".", "as"]) && !first.is("lock") {
             effect.changes |= token.is_any(WRITING) || token.is("into");
             may_exist |= token.is("exists");
         }
         effect.changes |= token.is("pg_notify");
         previous = token;
     }
+    effect.holds |= effect.locks;
     Kind::Other(effect, changes)
 }
 
@@ -317,9 +322,9 @@ mod tests {
     fn effect_and_changes(text: &str) -> String {
         let parameters = [Parameter { type_oid: 0, value: Some("App.User".to_owned()) }];
         let Kind::Other(effect, changes) = classify(text, &parameters) else { return text.into() };
-        let Effect { changes: writes, may_change, holds, lingers } = effect;
+        let Effect { changes: writes, may_change, locks, lingers, .. } = effect;
         let flags =
-            [(writes, "changes"), (may_change, "may"), (holds, "holds"), (lingers, "lingers")];
+            [(writes, "changes"), (may_change, "may"), (locks, "locks"), (lingers, "lingers")];
         let flags = flags.into_iter().filter(|it| it.0).map(|it| it.1.to_owned());
         let changes = changes.iter().map(|it| format!("{:?}:{}:{}", it.by, it.name, it.is_local));
         Vec::from_iter(flags.chain(changes)).join(" ")
@@ -328,11 +333,11 @@ mod tests {
     #[test]
     fn words_say_what_a_statement_does() {
         for (text, expected) in [
-            ("SELECT count(*), t.update, 'insert' FROM t WHERE a IN (1) -- delete", ""),
+            ("SELECT count(*), t.update, 'insert' AS delete FROM t WHERE a IN (1) -- delete", ""),
             ("WITH d AS (INSERT INTO t DEFAULT VALUES) SELECT 1", "changes"),
             ("select \"Claim\"(1)", "may"),
-            ("SELECT 1 FROM t FOR NO KEY UPDATE", "holds"),
-            ("LOCK t IN SHARE UPDATE EXCLUSIVE MODE", "holds"),
+            ("SELECT 1 FROM t FOR NO KEY UPDATE", "locks"),
+            ("LOCK t IN SHARE UPDATE EXCLUSIVE MODE", "locks"),
             ("SELECT pg_catalog.pg_notify('a', 'b')", "changes may"),
             ("CREATE TEMP TABLE t AS SELECT ON COMMIT DELETE ROWS", "changes lingers"),
             ("SELECT set_config($1::text, lower('A'), true)", "Function:app.user:true"),

@@ -1,5 +1,6 @@
-//! Notices if a connection reads a table that another connection has changed without committing.
-//! On a separate connection it wouldn't see those changes, or would wait for them.
+//! Notices if a connection reads a table that another connection has changed without committing, or
+//! changes one in which another has locked rows. On a separate connection it wouldn't see those
+//! changes, or would wait.
 //!
 //! The server counts each table's scans and writes in the call's transaction. We compare those
 //! counts only while the connections' work alternates.
@@ -10,16 +11,19 @@ use crate::errors::Result;
 use crate::server::Server;
 
 /// The counts may include earlier calls, so the locks say which tables this call has used, and
-/// which it has written.
+/// which it has written or locked.
 const COUNTS: &str = "
     WITH locks AS (
-        SELECT relation, pg_catalog.bool_or(mode NOT IN ('AccessShareLock', 'RowShareLock')) AS writes
+        SELECT relation,
+            pg_catalog.bool_or(mode NOT IN ('AccessShareLock', 'RowShareLock')) AS writes,
+            pg_catalog.bool_or(mode NOT IN ('AccessShareLock', 'RowExclusiveLock')) AS locks
         FROM pg_catalog.pg_locks WHERE pid = pg_catalog.pg_backend_pid() AND locktype = 'relation'
         GROUP BY relation
     )
     SELECT relid::pg_catalog.text, relname::pg_catalog.text, seq_scan + COALESCE(idx_scan, 0),
         CASE WHEN relid IN (SELECT relation FROM locks WHERE writes)
-            THEN n_tup_ins + n_tup_upd + n_tup_del END
+            THEN NULLIF(n_tup_ins + n_tup_upd + n_tup_del, 0) END,
+        CASE WHEN relid IN (SELECT relation FROM locks WHERE locks) THEN true END
     FROM pg_catalog.pg_stat_xact_user_tables WHERE relid = ANY (ARRAY(SELECT relation FROM locks))";
 
 #[derive(Default)]
@@ -28,47 +32,74 @@ struct Counts {
     writes: Option<String>,
 }
 
+/// What other connections must respect of a transaction's work.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Claims {
+    pub(crate) changes: bool,
+    pub(crate) locks: bool,
+}
+
+/// The ids of tables, by the number of an open transaction.
+type Tables = BTreeMap<u64, BTreeSet<String>>;
+
 #[derive(Default)]
 pub(crate) struct Visibility {
     /// By the table's id.
     counts: BTreeMap<String, Counts>,
-    /// The ids of the tables that each open transaction has changed, by its number.
-    changed: BTreeMap<u64, BTreeSet<String>>,
+    changed: Tables,
+    locked: Tables,
 }
 
 impl Visibility {
-    /// Whether another transaction has changed a table.
+    /// Whether another transaction has changed or locked a table.
     pub(crate) fn must_watch(&self, transaction: u64) -> bool {
-        self.changed.keys().any(|other| *other != transaction)
+        self.changed.keys().chain(self.locked.keys()).any(|other| *other != transaction)
     }
 
-    /// Counts the work since the last time as that of `transaction`, and remembers its writes if it
-    /// `hides` them. Returns the name of a table that it has read, and another one has changed.
+    /// Counts the work since the last time as that of `transaction`, and remembers its `claims`.
+    /// Returns how that work has ignored the claims of another transaction.
     pub(crate) async fn compare(
         &mut self,
         server: Server<'_>,
         transaction: u64,
-        hides: bool,
+        claims: Claims,
     ) -> Result<Option<String>> {
-        let mut seen = None;
+        let mut problem = None;
         for row in server.execute(COUNTS).await?.rows {
-            let Ok([Some(id), name, scans, writes]) = <[_; 4]>::try_from(row) else { continue };
+            let Ok([Some(id), Some(name), scans, writes, locks]) = <[_; 5]>::try_from(row) else {
+                continue;
+            };
             let before = self.counts.entry(id.clone()).or_default();
+            let has_read = scans != before.scans;
+            let has_written = writes.is_some() && writes != before.writes;
 
-            let mut others = self.changed.iter().filter(|(other, _)| **other != transaction);
-            if scans != before.scans && others.any(|(_, tables)| tables.contains(&id)) {
-                seen = name;
+            let is_claimed = |tables: &Tables| {
+                tables.iter().any(|(other, ids)| *other != transaction && ids.contains(&id))
+            };
+            if has_read && is_claimed(&self.changed) {
+                problem = Some(format!(
+                    "reads the table {name}, perhaps for a foreign key, which another connection \
+                     has changed without committing"
+                ));
+            } else if has_read && has_written && is_claimed(&self.locked) {
+                problem =
+                    Some(format!("changes the table {name}, which another connection has locked"));
             }
-            if hides && writes.is_some() && writes != before.writes {
+
+            if claims.locks && locks.is_some() {
+                self.locked.entry(transaction).or_default().insert(id.clone());
+            }
+            if claims.changes && has_written {
                 self.changed.entry(transaction).or_default().insert(id);
             }
             *before = Counts { scans, writes };
         }
-        Ok(seen)
+        Ok(problem)
     }
 
-    /// Call this when the transaction's changes are committed or undone.
+    /// Call this when the transaction's work is committed or undone.
     pub(crate) fn forget(&mut self, transaction: u64) {
         self.changed.remove(&transaction);
+        self.locked.remove(&transaction);
     }
 }

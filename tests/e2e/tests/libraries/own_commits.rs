@@ -2,7 +2,7 @@
 //! rolls it back and warns. With manual transactions it stays (rule T-8). The handler's part of
 //! this test is in `with_db_api.py` and `calls.js`.
 
-use pumphouse_e2e::{Host, TIMEOUT, TestEnv};
+use pumphouse_e2e::{Host, TIMEOUT, TestEnv, run};
 use serde_json::json;
 
 const WARNING: &str = "handler's commit rolled back";
@@ -33,12 +33,17 @@ pub(crate) fn only_a_write_after_an_own_commit_stops_retries(env: &TestEnv, conf
     assert!(!host.log.text().contains(WARNING));
     assert!(!fail_on_purpose(env, &host, "refused").contains(NOT_RETRIED));
     assert!(fail_on_purpose(env, &host, "charges").contains(NOT_RETRIED));
+    let redrive = run(&mut env.pumphouse(&["dead-letters", "redrive", "--all", "--dry-run"]), "");
+    assert_eq!(redrive.stdout.matches("could repeat that write").count(), 1, "{}", redrive.stdout);
     host.stop();
 
     let written = "grants.database.transactions = 'per_call'\ngrants.database.url";
     env.configure(&configuration.replace("grants.database.url", written));
     let host = env.start();
     assert!(!fail_on_purpose(env, &host, "charges").contains(NOT_RETRIED));
+
+    assert!(fail_on_purpose(env, &host, "withdrawals").contains("with 0 left"));
+    assert!(fail(env, &host, "locks").contains("which another connection has locked"));
 
     // The handler catches these errors.
     assert!(fail(env, &host, "servers").contains("write to eu:5432 and us:5432"));

@@ -98,7 +98,7 @@ fn choose_statement(random: &mut StdRng, seed: u64, key: i32, own: &str) -> Stri
     let sum = format!("coalesce(sum(n), 0) % 1000 FROM {other} WHERE seed = {seed}");
     let insert = |key: i32| format!("INSERT INTO {table} VALUES ({seed}, {key}, {setting}::int)");
 
-    match random.random_range(0..16) {
+    match random.random_range(0..17) {
         0 => format!("UPDATE {table} SET n = n + 1 WHERE seed = {seed}"),
         1 => format!("DELETE FROM {table} WHERE seed = {seed} AND key % 2 = 0"),
         2 => format!("INSERT INTO {table} SELECT {seed}, {key}, {sum}"),
@@ -110,6 +110,7 @@ fn choose_statement(random: &mut StdRng, seed: u64, key: i32, own: &str) -> Stri
         9 => format!("SET app.n = {key}"),
         10 => format!("SET LOCAL app.n = {key}"),
         11 => format!("SELECT set_config('app.n', '{key}', {})", random.random_bool(0.5)),
+        12 => format!("SELECT n::text FROM {table} WHERE seed = {seed} ORDER BY key FOR UPDATE"),
         _ => insert(key),
     }
 }

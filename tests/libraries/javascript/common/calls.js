@@ -81,8 +81,30 @@ export const callJobs = {
     await replica.query("WITH new AS (INSERT INTO sales VALUES (1) RETURNING n) TABLE new").catch(() => {});
   },
 
+  /** Runs after `servers`, whose failure has ended its instance. */
   async databases() {
-    await Promise.allSettled(["eu", "us"].map((name) => new Pool(`postgres://eu/${name}`).query("SELECT 1")));
+    await Promise.allSettled([new Pool("postgres://eu/other").query("SELECT 1")]);
+  },
+
+  async withdrawals() {
+    await pool.query("CREATE TABLE accounts AS SELECT 100 AS balance");
+    async function withdraw() {
+      const client = await pool.connect();
+      await client.query("BEGIN");
+      const { rows } = await client.query("SELECT balance FROM accounts FOR UPDATE");
+      await pool.query("SELECT 'a limit'");
+      if (rows[0].balance >= 100) await client.query("UPDATE accounts SET balance = balance - 100");
+      await client.query("COMMIT");
+      client.release();
+    }
+    await Promise.all([withdraw(), withdraw()]);
+    throw new Error(`on purpose, with ${(await pool.query("TABLE accounts")).rows[0].balance} left`);
+  },
+
+  async locks() {
+    await pool.query("CREATE TABLE accounts AS SELECT 100 AS balance");
+    await (await pool.connect()).query("BEGIN; SELECT balance FROM accounts FOR UPDATE");
+    await pool.query("UPDATE accounts SET balance = 0");
   },
 
   /** Runs after `commits`, once the handler is configured to commit its own transactions. */

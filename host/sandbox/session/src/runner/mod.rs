@@ -6,9 +6,7 @@ mod query;
 use pumphouse_contract::ports::{Parameter, QueryResult};
 
 use crate::addresses::Addresses;
-use crate::errors::{
-    ACTIVE_TRANSACTION, FAILED_TRANSACTION, LIMIT_EXCEEDED, READ_ONLY, Result, error,
-};
+use crate::errors::{ACTIVE_TRANSACTION, FAILED_TRANSACTION, LIMIT_EXCEEDED, Result, error};
 use crate::server::Server;
 use crate::settings::{self, Settings};
 use crate::state::{Autocommit, CallState, Connection};
@@ -32,7 +30,7 @@ const NESTED_BEGIN: &str =
 
 pub(crate) struct Runner<'a> {
     server: Server<'a>,
-    addresses: &'a mut Addresses,
+    addresses: &'a Addresses,
     call: &'a mut CallState,
     connection: &'a mut Connection,
     defaults: Settings,
@@ -43,7 +41,7 @@ pub(crate) struct Runner<'a> {
 impl<'a> Runner<'a> {
     pub(crate) fn new(
         server: Server<'a>,
-        addresses: &'a mut Addresses,
+        addresses: &'a Addresses,
         call: &'a mut CallState,
         connection: &'a mut Connection,
     ) -> Self {
@@ -187,10 +185,7 @@ impl<'a> Runner<'a> {
             return self.control(transaction, kind, text).await;
         };
 
-        let Some(result) = self.query(transaction, effect, text, parameters).await? else {
-            transaction.has_failed = true;
-            return Err(error(READ_ONLY, "cannot change data in a read-only transaction"));
-        };
+        let result = self.query(transaction, effect, text, parameters).await?;
         for change in changes.into_iter().filter(|change| settings::is_kept(&change.name)) {
             self.record_setting(transaction, change).await?;
         }

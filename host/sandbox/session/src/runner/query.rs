@@ -7,11 +7,13 @@ use crate::errors::{NOT_SUPPORTED, Result, error};
 use crate::settings::{self, ISOLATION, ROLE};
 use crate::state::{Autocommit, CallState};
 use crate::statement::{Effect, SettingChange};
-use crate::transaction::{Progress, Transaction};
+use crate::transaction::{Progress, Transaction, Until};
 
 const LEFTOVERS: &str = "an earlier transaction has used ON COMMIT, or set_config() with a computed \
     name, whose effect lasts until the call ends; name the setting in a parameter, drop the table \
     yourself, or set `grants.database.transactions = \"manual\"`";
+const LOCKS: &str = "two connections take locks in open transactions, and neither would wait for the \
+    other; all connections share one transaction, so commit the first before the second locks";
 
 impl Runner<'_> {
     /// Makes the server ready for a statement of the transaction. Returns whether that statement
@@ -42,29 +44,31 @@ impl Runner<'_> {
         Ok(needs_segment)
     }
 
-    /// Sends a statement to the server. `None` if it writes, and the transaction is read-only.
+    /// Sends a statement to the server.
     pub(super) async fn query(
         &mut self,
         transaction: &mut Transaction,
         effect: Effect,
         text: &str,
         parameters: Vec<Parameter>,
-    ) -> Result<Option<QueryResult>> {
+    ) -> Result<QueryResult> {
         let is_imitated = !self.server.is_manual();
         let is_read_only = is_imitated && transaction.progress.is_read_only;
-        let mut others = self.call.transactions.values();
-        if is_imitated && (self.call.has_leftovers || others.any(|it| it.progress.effect.lingers)) {
-            return Err(self.call.fail(error(NOT_SUPPORTED, LEFTOVERS)));
-        } else if effect.changes && is_read_only {
-            return Ok(None);
-        } else if effect.changes {
+        if is_imitated && let Some(problem) = self.find_interference(effect) {
+            return Err(self.call.fail(error(NOT_SUPPORTED, problem)));
+        } else if effect.changes && !is_read_only {
             self.add_write()?;
         }
 
         // With manual transactions, a connection that must wait for its turn can try again.
         let prepared = self.prepare(transaction).await;
         let has_segment = prepared.inspect_err(|_| transaction.has_failed = is_imitated)?;
-        let result = self.server.query(text, parameters).await.inspect_err(|_| {
+        let result = if is_read_only {
+            self.server.query_read_only(text, parameters).await
+        } else {
+            self.server.query(text, parameters).await
+        };
+        let result = result.inspect_err(|_| {
             transaction.has_failed = true;
             self.call.savepoints.record_failure(has_segment);
         })?;
@@ -72,21 +76,29 @@ impl Runner<'_> {
         let effect = effect.with_result(&result.command, result.row_count);
         transaction.progress.effect.add(effect);
         if !is_imitated {
-            return Ok(Some(result));
+            return Ok(result);
         }
 
         let owner = (transaction.number, self.connection.id);
         let recorded = self.call.savepoints.record(self.server, owner, effect).await;
         recorded.map_err(|error| self.call.fail(error))?;
-        if effect.may_change && (is_read_only || self.addresses.has_several_servers()) {
-            if !self.has_changes(transaction).await? {
-                return Ok(Some(result));
-            } else if is_read_only && !transaction.progress.effect.changes {
-                return Ok(None);
-            }
+        if effect.may_change
+            && self.addresses.has_several_servers()
+            && self.has_changes(transaction).await?
+        {
             self.add_write()?;
         }
-        Ok(Some(result))
+        Ok(result)
+    }
+
+    /// Why the call's other transactions keep a statement from having its usual effect.
+    fn find_interference(&self, effect: Effect) -> Option<&'static str> {
+        let mut others = self.call.transactions.values();
+        if self.call.has_leftovers || others.clone().any(|it| it.progress.effect.lingers) {
+            return Some(LEFTOVERS);
+        }
+        let has_locks = |it: &Transaction| it.until != Until::Ack && it.progress.effect.locks;
+        (effect.locks && others.any(has_locks)).then_some(LOCKS)
     }
 
     fn add_write(&mut self) -> Result<()> {

@@ -1,6 +1,6 @@
 //! Gives a handler's database drivers their connections. `pumphouse_session` does the work.
 
-use pumphouse_session::{Autocommit, Connection, Request};
+use pumphouse_session::{Autocommit, Connection, Request, Session};
 use wasmtime::component::HasSelf;
 
 use super::sql::{to_guest_error, to_guest_status};
@@ -44,9 +44,7 @@ impl wit::Host for Guest {
         let parameters = self.take_parameters(&text, parameters);
         let request = Request { text: &text, parameters, is_script };
         let results = match self.transaction() {
-            Ok(server) => {
-                self.sql.get_or_insert_default().run(&server, &mut connection, request).await
-            }
+            Ok(server) => self.session().run(&server, &mut connection, request).await,
             Err(error) => Err(error),
         };
         if self.sql.as_ref().is_some_and(|session| session.has_own_commit()) {
@@ -61,11 +59,16 @@ impl wit::Host for Guest {
     }
 
     fn status(&mut self, id: u32) -> wasmtime::Result<wit::TransactionStatus> {
-        Ok(to_guest_status(self.sql.get_or_insert_default().status(id)))
+        Ok(to_guest_status(self.session().status(id)))
     }
 }
 
 impl Guest {
+    fn session(&mut self) -> &mut Session {
+        let addresses = &self.log.services.sql_addresses;
+        self.sql.get_or_insert_with(|| Box::new(Session::new(addresses.clone())))
+    }
+
     /// Lets the session check the transactions that the handler has left open.
     pub(crate) async fn check_sql_before_ack(&mut self) {
         if self.sql.as_ref().is_some_and(|session| session.has_open_transaction())

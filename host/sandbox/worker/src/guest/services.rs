@@ -5,6 +5,7 @@ use std::sync::Arc;
 use pumphouse_outbound::HttpClient;
 use pumphouse_outbound::tcp::TcpClient;
 use pumphouse_protocol::VersionSpec;
+use pumphouse_session::Addresses;
 
 use super::identity::Identity;
 use super::redactor::Redactor;
@@ -22,6 +23,7 @@ pub(crate) struct Services {
     pub(crate) identity: Option<Arc<Identity>>,
     pub(crate) redactor: Redactor,
     pub(crate) computing: Arc<ComputingCalls>,
+    pub(crate) sql_addresses: Addresses,
 }
 
 impl Services {
@@ -51,6 +53,7 @@ impl Services {
             identity,
             redactor,
             computing: Arc::default(),
+            sql_addresses: Addresses::default(),
         }
     }
 }

@@ -76,6 +76,11 @@ fn the_last_redrive_repairs_everything<'a>(checker: &mut Checker<'a>, history: &
     if is_applied && !(checker.features.publishes && history.events.is_empty()) {
         return;
     }
+    // These dead letters may need `--force` (rule T-9).
+    let has_database = checker.features.handlers_with_database.contains(&history.handler.as_str());
+    if checker.features.charges && has_database {
+        return;
+    }
 
     // The last redrive names no handler, so it can't repair a dead letter whose handler is unclear.
     // That is the case if the broker itself has moved the message, so that it has no error, or if
