@@ -15,7 +15,6 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
-	"strings"
 	"sync/atomic"
 
 	"orders/pumphouse"

@@ -110,7 +110,9 @@ fn choose_statement(random: &mut StdRng, seed: u64, key: i32, own: &str) -> Stri
         9 => format!("SET app.n = {key}"),
         10 => format!("SET LOCAL app.n = {key}"),
         11 => format!("SELECT set_config('app.n', '{key}', {})", random.random_bool(0.5)),
-        12 => format!("SELECT n::text FROM {table} WHERE seed = {seed} ORDER BY key FOR UPDATE"),
+        12 => format!(
+            "SELECT count(*)::text FROM (SELECT FROM {table} WHERE seed = {seed} FOR UPDATE) AS it"
+        ),
         _ => insert(key),
     }
 }
