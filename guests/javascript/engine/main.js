@@ -39,6 +39,8 @@
 //   with `let` before the class, and define them in its `static` block.
 import "../platform/globals.js";
 
+import events from "pumphouse:google/events@1.0.0";
+
 import { allowExit, process, startProcess } from "../platform/node/process.js";
 import { describeError, flushOutput } from "../platform/web/console.js";
 import { decode } from "../platform/web/text.js";
@@ -79,6 +81,7 @@ const NO_BATCHES_ADVICE = "or remove `batch`; see docs/guides/batches.md";
  *
  * - `call` takes the fields of each message, and returns an outcome for each.
  * - `whyNoBatches` is an error's text if the handler takes only single messages.
+ * - `readsEvent` is true if the function gets its messages from the host, as an event.
  */
 let trigger;
 /** The function in the handler's bundle that runs its modules. See `bundle` in ../build/handler.js. */
@@ -103,6 +106,8 @@ export function createHandler(libraries, index) {
 export function checkLoad() {
   try {
     trigger = load();
+    // Behind middleware, the host refuses every kind of event. Asking for one now fails the deployment, and not each message.
+    if (trigger.readsEvent) events.cloudEvent();
   } catch (error) {
     throw describeError(error);
   } finally {
@@ -277,14 +282,14 @@ function chooseTrigger(findExport) {
   const cloudRunFunction = findFunction(entry, findExport(entry.name));
   if (cloudRunFunction) {
     const whyNoBatches = `${NO_BATCHES} a Cloud Run function takes one event; export handleBatch() instead, ${NO_BATCHES_ADVICE}`;
-    return { call: () => [callFunction(cloudRunFunction, wait)], whyNoBatches };
+    return { call: () => [callFunction(cloudRunFunction, wait)], whyNoBatches, readsEvent: true };
   }
 
   // Exports with these two names use our API. An export with any other name is a Lambda function, which doesn't need the
   // fields: lambda.js asks the host for the call's messages as an event.
   if (entry.name !== "handle" && entry.name !== "handleBatch") {
     const handler = findExport(entry.name);
-    return { call: () => callLambda(handler, wait) };
+    return { call: () => callLambda(handler, wait), readsEvent: true };
   }
 
   const [single, several] = [findExport("handle"), findExport("handleBatch")];

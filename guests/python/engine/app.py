@@ -7,9 +7,11 @@ import importlib
 import json
 import os
 import sys
+from dataclasses import replace
 
 import wit_world.exports
 from componentize_py_types import Err
+from wit_world.imports import events
 from wit_world.imports import pumphouse_handler_types as types
 
 import pumphouse
@@ -84,7 +86,10 @@ class Loader(wit_world.exports.Loader):
     def load(self):
         """The host calls this to check that a new version imports. It uses an instance that gets no messages."""
         try:
-            Handler.load()
+            if Handler.load().reads_event:
+                # Behind middleware, the host refuses every kind of event. Asking for one now fails the deployment, and
+                # not each message.
+                events.cloud_event()
             return
         except BaseException as error:
             description = errors.describe(error)
@@ -154,9 +159,9 @@ def load(module: str, name: str, signature_type: str | None) -> handle.Trigger:
 
     if signature_type or cloud_run.declared_type(function, name):
         why_no_batches = "a Cloud Run function takes one event; write handle_batch() instead"
-        return handle.for_single_messages(cloud_run.adapt(function, name), why_no_batches)
+        return replace(handle.for_single_messages(cloud_run.adapt(function, name), why_no_batches), reads_event=True)
     if name not in OWN_FUNCTIONS or aws_lambda.needs_context(function):
-        return handle.for_batches(aws_lambda.adapt(function))
+        return replace(handle.for_batches(aws_lambda.adapt(function)), reads_event=True)
     hooks.run(hooks.on_plain_handler)
     # If `handle_batch` is the entry point, we ignore a function named `handle`, because that may be only a helper.
     return handle.adapt(function if name == "handle" else None, getattr(imported, "handle_batch", None))

@@ -16,6 +16,8 @@ class Trigger:
     call: Callable
     #: Why the function takes only single messages, and what to do about it. None if it takes batches.
     why_no_batches: str | None = None
+    #: Whether the function gets its messages from the host, as an event.
+    reads_event: bool = False
 
 
 def for_single_messages(handle: Callable, why_no_batches: str) -> Trigger:

@@ -97,6 +97,8 @@ pub struct VersionData {
     pub digest: String,
     /// Whether it has bundled files.
     pub has_bundle: bool,
+    /// Whether its component has middleware.
+    pub has_middleware: bool,
     /// The trusted certificate authorities. Empty if no rule allows HTTPS or TCP.
     pub roots: Vec<Bytes>,
     /// The version's cloud credentials. `None` if it has neither an AWS role nor a Google service

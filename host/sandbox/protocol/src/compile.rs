@@ -53,6 +53,8 @@ pub struct Summary {
     pub reuses_instances: bool,
     /// Whether its instances take a last call, in which they finish their background work.
     pub has_last_call: bool,
+    /// Whether one of its parts gets its messages from another part, the middleware.
+    pub has_middleware: bool,
     /// The size of its largest memory when an instance starts, in pages.
     pub memory_pages: u64,
     /// The size of the code at the start of the file. Bundled files may follow the code.

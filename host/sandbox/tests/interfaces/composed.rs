@@ -26,6 +26,44 @@ async fn a_call_passes_through_nine_middleware_components() {
     assert_eq!(description(&call(&handler, "order").await), "order+++++++++");
 }
 
+/// A part that asks the host for an event whenever it starts. Its loader does nothing, so only the
+/// call can reveal that.
+const READS_EVENT: &str = r#"
+    (import "pumphouse:google/events@1.0.0"
+        (instance $events (export "cloud-event" (func (result string)))))
+    (core module $heap
+        (memory (export "memory") 1)
+        (func (export "realloc") (param i32 i32 i32 i32) (result i32) i32.const 1024)
+        (func (export "load") (result i32) i32.const 16))
+    (core instance $heap (instantiate $heap))
+    (alias core export $heap "memory" (core memory $memory))
+    (alias core export $heap "realloc" (core func $realloc))
+    (core func $event
+        (canon lower (func $events "cloud-event") (memory $memory) (realloc $realloc)))
+    (core module $reader
+        (import "pumphouse:google/events@1.0.0" "cloud-event" (func $event (param i32)))
+        (func $start (call $event (i32.const 0)))
+        (start $start))
+    (core instance (instantiate $reader
+        (with "pumphouse:google/events@1.0.0" (instance (export "cloud-event" (func $event))))))
+    (func $load (result (result (error string)))
+        (canon lift (core func $heap "load") (memory $memory)))
+    (instance $loader (export "load" (func $load)))"#;
+
+#[tokio::test]
+async fn no_event_reaches_a_part_behind_middleware() {
+    let start = TEN_PARTS.trim_end().strip_suffix(')').unwrap();
+    let file = component(&format!("{start} {READS_EVENT})"));
+    let error = common::load("composed-event", &file, Limits::default()).await.unwrap_err();
+    assert!(error.to_string().contains("can't run behind middleware"), "{error}");
+
+    let loader = r#"(export "pumphouse:load/loader@1.0.0" (instance $loader))"#;
+    let file = component(&format!("{start} {READS_EVENT} {loader})"));
+    let handler = common::load("composed-event", &file, Limits::default()).await.unwrap();
+    let fault = fault(&handler, "order").await;
+    assert!(fault.detail.contains("can't run behind middleware"), "{fault:?}");
+}
+
 #[tokio::test]
 async fn all_parts_share_the_memory_limit() {
     let file = with_more_memories(2, 4);

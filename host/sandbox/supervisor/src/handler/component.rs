@@ -116,6 +116,7 @@ pub(super) struct ComponentFile {
     /// Whether instances are reused if the handler's configuration has no `reuse_instances`.
     pub(super) default_policy: InstancePolicy,
     pub(super) has_last_call: bool,
+    pub(super) has_middleware: bool,
     /// The size of an instance when it starts, in bytes.
     pub(super) initial_memory: u64,
 }

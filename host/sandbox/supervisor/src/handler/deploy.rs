@@ -204,6 +204,7 @@ fn inspect(
             InstancePolicy::Fresh
         },
         has_last_call: summary.has_last_call,
+        has_middleware: summary.has_middleware,
         initial_memory: summary.memory_pages * PAGE_BYTES,
     };
     let component = LazyComponent::new(handler, file, pool);

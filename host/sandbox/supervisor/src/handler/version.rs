@@ -81,6 +81,7 @@ impl LoadedVersion {
             identity: identity.clone(),
             computing: Arc::default(),
             has_last_call: component.file.has_last_call,
+            has_middleware: component.file.has_middleware,
             cancel_last_calls: cancel_last_calls.lock().clone(),
         });
 

@@ -88,6 +88,7 @@ pub(crate) struct RemoteVersion {
     /// Whether the component exports `last-call`, with which an instance finishes its background
     /// work before it ends.
     pub(crate) has_last_call: bool,
+    pub(crate) has_middleware: bool,
     /// Cancels the last calls of this version's instances. That happens if the handler loses a
     /// grant that they could still use, or if a shutdown can't wait for them.
     pub(crate) cancel_last_calls: CancellationToken,
@@ -192,6 +193,7 @@ impl RemoteVersion {
             spec: self.spec.clone(),
             digest: self.digest.to_string(),
             has_bundle: self.bundle.is_some(),
+            has_middleware: self.has_middleware,
             roots: self.roots.clone(),
             identity: None,
         };

@@ -33,7 +33,7 @@ fn link(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
         "cloud-event",
         |mut store, (): ()| {
             let guest = store.data_mut().count_host_call();
-            guest.event_format = Some(EventFormat::Google);
+            guest.request_event(EventFormat::Google)?;
             let message =
                 guest.batch.only().context("an event of Cloud Run has only one message")?;
             Ok((cloud_event(message).to_string(),))

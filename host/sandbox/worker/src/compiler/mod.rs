@@ -12,7 +12,7 @@ use pumphouse_protocol::compile::{CompileError, Summary, Task, write_frame};
 use ring::digest::{SHA256, digest};
 
 use crate::engine;
-use crate::worlds::precheck;
+use crate::worlds::{middleware, precheck};
 use functions::FunctionCache;
 use requirements::{Requirements, interpreter_functions};
 
@@ -51,7 +51,7 @@ pub(crate) fn run(
 /// The bytes are empty if it has no such files. Compiles nothing.
 ///
 /// # Errors
-/// It isn't a component, or its bundled files are invalid.
+/// It isn't a component, its bundled files are invalid, or messages would bypass its middleware.
 pub fn inspect(component: &[u8]) -> Result<(Summary, Vec<u8>), CompileError> {
     let requirements = Requirements::parse(component)?;
     let (code, archive) = bundle::split(component)?;
@@ -59,6 +59,7 @@ pub fn inspect(component: &[u8]) -> Result<(Summary, Vec<u8>), CompileError> {
         profile: requirements.profile(),
         reuses_instances: requirements.reuses_instances(),
         has_last_call: requirements.has_last_call,
+        has_middleware: middleware::check(code)?,
         memory_pages: requirements.memory_pages,
         code_bytes: code.len() as u64,
         code_digest: if code.len() < component.len() { sha256(code) } else { None },

@@ -14,7 +14,9 @@ use wasmtime_wasi_http::FieldMapError;
 use super::error_text::{self, MAX_DETAIL_BYTES};
 use crate::capabilities::InputTooLarge;
 use crate::engine::{GUEST_STACK_BYTES, MAX_BACKTRACE_FRAMES};
-use crate::guest::{DeadlinePassed, DeniedGrowth, Redactor, RequestsTooLarge, ResultTooLarge};
+use crate::guest::{
+    DeadlinePassed, DeniedGrowth, EventBehindMiddleware, Redactor, RequestsTooLarge, ResultTooLarge,
+};
 use crate::schedule::{LimitedBy, Meter, Overrun};
 use crate::worlds::HandlerError;
 use crate::worlds::messaging::MessagesTooLarge;
@@ -181,6 +183,8 @@ impl FaultContext<'_> {
             self.explain_trap(Trap::UncaughtException, error, backtrace)
         } else if error.is::<GcHeapOutOfMemory<()>>() {
             self.explain_trap(Trap::AllocationTooLarge, error, backtrace)
+        } else if error.is::<EventBehindMiddleware>() {
+            Fault::new(FaultKind::Error, EventBehindMiddleware.to_string())
         } else if error.is::<MessagesTooLarge>() {
             Fault::new(FaultKind::Memory, format!("{MessagesTooLarge}; drop unused ones"))
         } else if error.is::<RequestsTooLarge>() {

@@ -7,3 +7,12 @@ pub(crate) enum EventFormat {
     Lambda,
     Google,
 }
+
+/// A guest with middleware wants an event. The host has only the original message, so the event
+/// would undo the middleware's changes, such as a masked card number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "a Lambda or Cloud Run function can't run behind middleware, because it gets the original \
+     message from the host; remove the middleware, or write the function as `handle(message)`"
+)]
+pub(crate) struct EventBehindMiddleware;

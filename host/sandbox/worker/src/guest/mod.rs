@@ -14,7 +14,7 @@ mod services;
 mod spellings;
 mod state;
 
-pub(crate) use event_format::EventFormat;
+pub(crate) use event_format::{EventBehindMiddleware, EventFormat};
 pub(crate) use identity::{Identity, TokenSource};
 pub(crate) use limiter::DeniedGrowth;
 pub(crate) use log::{GuestLog, LogSink, Stream};

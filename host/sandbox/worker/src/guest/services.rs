@@ -24,6 +24,7 @@ pub(crate) struct Services {
     pub(crate) redactor: Redactor,
     pub(crate) computing: Arc<ComputingCalls>,
     pub(crate) sql_addresses: Addresses,
+    pub(crate) has_middleware: bool,
 }
 
 impl Services {
@@ -54,6 +55,7 @@ impl Services {
             redactor,
             computing: Arc::default(),
             sql_addresses: Addresses::default(),
+            has_middleware: false,
         }
     }
 }

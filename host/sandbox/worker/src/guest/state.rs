@@ -14,7 +14,7 @@ use wasmtime::component::ResourceTable;
 use wasmtime::{Engine, Store, UpdateDeadline};
 use wasmtime_wasi::WasiCtx;
 
-use super::event_format::EventFormat;
+use super::event_format::{EventBehindMiddleware, EventFormat};
 use super::limiter::Limiter;
 use super::log::{GuestLog, LogSink};
 use super::missing_value::MissingValue;
@@ -181,6 +181,19 @@ impl Guest {
     pub(crate) fn count_host_call(&mut self) -> &mut Self {
         self.host_calls += 1;
         self
+    }
+
+    /// Records that the guest asks for its messages as an event. Every function that gives a guest
+    /// its messages must call this first, so that none of them bypasses middleware.
+    pub(crate) fn request_event(
+        &mut self,
+        format: EventFormat,
+    ) -> Result<(), EventBehindMiddleware> {
+        if self.services().has_middleware {
+            return Err(EventBehindMiddleware);
+        }
+        self.event_format = Some(format);
+        Ok(())
     }
 
     pub(crate) fn record_missing(&mut self, value: MissingValue) {

@@ -174,7 +174,7 @@ impl Server {
     }
 
     fn create_version(&mut self, id: Id, data: VersionData) {
-        let VersionData { spec, digest, has_bundle, roots, identity } = data;
+        let VersionData { spec, digest, has_bundle, has_middleware, roots, identity } = data;
         let bundle = has_bundle.then(|| self.input.take_file());
         let identity = identity.map(|data| {
             let tokens = TokenProxy { connection: self.connection.clone(), version: id };
@@ -201,6 +201,7 @@ impl Server {
             let tcp = clients.create_tcp(&spec.grants.tcp);
             Ok(Services {
                 computing,
+                has_middleware,
                 ..Services::new(spec, digest.into(), bundle, identity, http, tcp)
             })
         });

@@ -14,7 +14,7 @@ use wasmtime::component::{
 use wasmtime::error::Context;
 
 use crate::capabilities::{Capability, Versions, WIT_VERSION};
-use crate::guest::Guest;
+use crate::guest::{EventBehindMiddleware, Guest};
 
 const MESSAGING_TYPES: Interface<'_> =
     Interface { name: "wasi:messaging/types", version: "0.2.0-draft" };
@@ -84,6 +84,16 @@ pub(crate) enum Incompatibility {
         "it imports {0}, so it is middleware; compose it with a handler, and deploy the result"
     )]
     Middleware(String),
+    #[error(
+        "it exports {0} of a part behind middleware, so those messages would bypass the \
+         middleware; remove that export, or let the middleware pass the messages on"
+    )]
+    BypassedMiddleware(String),
+    #[error(
+        "{EventBehindMiddleware}; if it already is `handle` in Python or JavaScript, export its \
+         `loader` with `wac compose`, so that the host can check that"
+    )]
+    MayReadEvent,
     #[error("it was built for {found}, but this host supports {supported}")]
     UnsupportedVersion { found: String, supported: String },
     #[error(
@@ -258,6 +268,12 @@ fn find_function<P: ComponentNamedList + Lower, R: Lift>(
             .with_context(|| format!("the function `{name}`")),
         _ => Err(wasmtime::Error::msg(format!("it has no function `{name}`"))),
     }
+}
+
+/// Whether this is the name of an interface or function through which a component gets messages.
+pub(super) fn takes_messages(name: &str) -> bool {
+    let name = Interface::parse(name).name;
+    name == BATCH.name || World::ALL.iter().any(|world| world.export().name == name)
 }
 
 fn detect_world(exports: &[&str]) -> Result<World, Incompatibility> {

@@ -4,6 +4,7 @@
 pub(crate) mod compat;
 mod handler;
 pub(crate) mod messaging;
+pub(crate) mod middleware;
 pub(crate) mod precheck;
 mod spin_sqs;
 

@@ -17,6 +17,7 @@ pub(crate) mod nightly {
         the_guide_works_with_jco,
         the_guide_works_with_componentize_py,
         middleware_keeps_the_files_and_the_loader_of_our_own_builds,
+        a_function_that_reads_an_event_is_refused_behind_middleware,
     }
 
     fn the_guide_works_with_jco() {
@@ -46,7 +47,7 @@ pub(crate) mod nightly {
         terminal.run("pumphouse new app --lang js", "…");
         follow(&mut terminal, &section("1. Get the interface"));
         terminal.run(build, "…");
-        follow(&mut terminal, &section("6. Put middleware around it"));
+        plug_middleware(&mut terminal);
 
         let compose = section("Put middleware around one of our builds");
         follow(&mut terminal, &compose);
@@ -60,6 +61,35 @@ pub(crate) mod nightly {
         terminal.run(build, "…");
         follow(&mut terminal, &compose);
         terminal.run("pumphouse deploy guarded.wasm", "…\nerror: … too early …\n…");
+    }
+
+    /// Such a function would get the original message from the host.
+    fn a_function_that_reads_an_event_is_refused_behind_middleware() {
+        let env = TestEnv::new("");
+        let mut terminal = Terminal::new(&env);
+        follow(&mut terminal, &section("1. Get the interface"));
+        terminal.run("pumphouse run", "");
+
+        for (folder, file, code, entry) in [
+            ("js", "index.js", "export const handler = async () => {};", "index.handler"),
+            ("python", "main.py", "def handle(event, context): pass", "main.handle"),
+            ("python", "main.py", "def consume(event, context): pass", "consume"),
+        ] {
+            let write = format!("mkdir -p ../{folder} && echo '{code}' > ../{folder}/{file}");
+            let build = format!("pumphouse build --entry {entry} --output ../orders/orders.wasm");
+            terminal.run(&format!("{write} && (cd ../{folder} && {build})"), "…");
+            plug_middleware(&mut terminal);
+            follow(&mut terminal, &section("Put middleware around one of our builds"));
+            terminal.run("pumphouse deploy guarded.wasm", "…\nerror: … can't run behind …\n…");
+        }
+    }
+
+    /// Builds the guide's middleware. `wac plug` hides the loader of our builds, so the host can't
+    /// find out whether the function reads an event.
+    fn plug_middleware(terminal: &mut Terminal<'_>) {
+        let section = section("6. Put middleware around it");
+        follow(terminal, section.split("```console").next().unwrap());
+        terminal.run("pumphouse invoke guarded.wasm --body '{}'", "error: … `wac compose`, …");
     }
 }
 

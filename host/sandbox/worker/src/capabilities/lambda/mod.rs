@@ -25,8 +25,8 @@ pub(super) const CAPABILITY: Capability = Capability {
 
 impl Guest {
     /// Returns a record for each of the call's messages.
-    fn lambda_records(&mut self) -> Result<Vec<Value>, String> {
-        self.event_format = Some(EventFormat::Lambda);
+    fn lambda_records(&mut self) -> wasmtime::Result<Result<Vec<Value>, String>> {
+        self.request_event(EventFormat::Lambda)?;
         let Services { spec, identity, .. } = self.services();
         let region = environment::region(spec, identity.as_deref()).unwrap_or_default();
 
@@ -34,7 +34,7 @@ impl Guest {
             LambdaTrigger::Sqs => sqs::record(invocation, position, region),
             LambdaTrigger::Sns => sns::record(invocation, region),
         };
-        self.batch.iter().enumerate().map(record).collect()
+        Ok(self.batch.iter().enumerate().map(record).collect())
     }
 }
 
@@ -44,13 +44,13 @@ fn format_event(records: Vec<Value>) -> String {
 
 impl lambda::Host for Guest {
     fn event(&mut self) -> wasmtime::Result<Result<String, String>> {
-        Ok(self.lambda_records().map(format_event))
+        Ok(self.lambda_records()?.map(format_event))
     }
 
     /// Returns the event of a single message with `null` in place of its body, and the body as a
     /// separate string.
     fn event_and_body(&mut self) -> wasmtime::Result<Result<(String, String), String>> {
-        let mut records = match self.lambda_records() {
+        let mut records = match self.lambda_records()? {
             Ok(records) => records,
             Err(problem) => return Ok(Err(problem)),
         };
