@@ -4,7 +4,7 @@
 use std::fs;
 use std::process::{Child, Command, Stdio};
 
-use pumphouse_e2e::{TIMEOUT, TestEnv, root, wait_until};
+use pumphouse_e2e::{TIMEOUT, TestEnv, guest, root, wait_until};
 use pumphouse_test_brokers::{Kafka, KafkaRecord, Redis, Service};
 use serde_json::json;
 use tokio::runtime::Runtime;
@@ -13,6 +13,7 @@ use crate::support::terminal::{Terminal, code_blocks, read_page};
 
 pumphouse_e2e::tests! {
     each_order_is_counted_once_by_the_old_consumer_or_by_the_handler: kafka,
+    a_failed_order_gets_its_status_from_its_dead_letter: kafka,
 }
 
 /// The old consumer. It is killed on drop, so it doesn't leave its group.
@@ -81,6 +82,7 @@ fn each_order_is_counted_once_by_the_old_consumer_or_by_the_handler() {
         .replace("870ms:", "…");
     let (javascript, rest) = page.split_once("### In Python").unwrap();
     let (_other_languages, rest) = rest.split_once("## 2.").unwrap();
+    let (rest, _optional) = rest.split_once("## Report a failure").unwrap();
 
     // The blocks in `js` show mistakes.
     for block in code_blocks(&[javascript, rest].concat()).filter(|(language, _)| *language != "js")
@@ -106,4 +108,55 @@ fn each_order_is_counted_once_by_the_old_consumer_or_by_the_handler() {
     terminal.run(&format!("pumphouse publish orders --body '{order}{}'", " ".repeat(1000)), "…");
     let _consumer = start_consumer();
     wait_for_count("5");
+}
+
+fn a_failed_order_gets_its_status_from_its_dead_letter() {
+    let runtime = Runtime::new().unwrap();
+    let kafka = runtime.block_on(Kafka::start()).unwrap();
+    for topic in ["orders", "orders-dead-letter", "failures-dead-letter", "order-status"] {
+        runtime.block_on(kafka.create_topic(topic, 1, json!({}))).unwrap();
+    }
+    let page = read_page("docs/guides/consumers.md");
+    let (_, section) = page.split_once("## Report a failure").unwrap();
+    let [_mistake, handler, (_, config)] = Vec::from_iter(code_blocks(section))[..] else {
+        panic!("the section has other blocks")
+    };
+
+    let env = TestEnv::new("");
+    let mut terminal = Terminal::new(&env);
+    terminal.run("pumphouse new failures --lang js", "…");
+    terminal.run("cd failures", "");
+    terminal.follow(handler);
+    let (component, server) = (guest("conformance"), kafka.address());
+    let config = format!(
+        r#"# pumphouse.toml
+[tenants.acme.handlers.orders]
+component = {component:?}
+grants.publish.status.kafka.topic = "order-status"
+
+[subscriptions.orders]
+source.kafka = {{ topic = "orders", group = "mail", start = "earliest" }}
+handler = "acme/orders"
+max_deliveries = 2
+dead_letter.kafka.topic = "orders-dead-letter"
+
+[kafka]
+bootstrap_servers = [{server:?}]
+
+{config}"#
+    );
+    terminal.follow(("toml", &config));
+    terminal.run("pumphouse run", "");
+    terminal.run("pumphouse deploy", "…");
+
+    // The first handler makes the guide's mistake: it publishes, and then fails.
+    let order = json!({ "id": 7, "do": "publish", "to": "status", "body": "lost", "then": "trap" });
+    runtime.block_on(kafka.send("orders", &[KafkaRecord::new("ada", &order.to_string())])).unwrap();
+    let host = terminal.host();
+    host.wait_until(2 * TIMEOUT, "a handled dead letter", || {
+        host.status_of("subscriptions", "failures")["handled"] == 1
+    });
+    let statuses = runtime.block_on(kafka.read("order-status")).unwrap();
+    let statuses = Vec::from_iter(statuses.into_iter().filter_map(|record| record.value));
+    assert_eq!(statuses, [r#"{"order":7,"status":"error"}"#]);
 }
