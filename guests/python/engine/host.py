@@ -133,15 +133,11 @@ class LogHandler(logging.Handler):
             self.handleError(record)
 
 
-DEFAULT_HANDLER = LogHandler()
 original_basic_config = logging.basicConfig
 
 
 def basic_config(**options):
-    """Replaces `logging.basicConfig`, which would do nothing because the root logger already has our handler."""
-    if logging.root.handlers == [DEFAULT_HANDLER]:
-        logging.root.removeHandler(DEFAULT_HANDLER)
-    # Python's default is standard error, on which the host would see no levels.
+    """Replaces `logging.basicConfig`, whose default is standard error. There, the host would see no levels."""
     if not any(options.get(name) for name in ("filename", "handlers", "stream")):
         options["handlers"] = [LogHandler()]
         if "style" not in options:
@@ -150,16 +146,18 @@ def basic_config(**options):
 
 
 def install():
-    logging.root.addHandler(DEFAULT_HANDLER)
+    # Gets the records that no other handler gets. On the root logger, it would repeat those of the program's handlers.
+    logging.lastResort = LogHandler()
     logging.basicConfig = basic_config
 
 
 def log_as_on_lambda():
-    """Makes `logging.basicConfig` do nothing, as on Lambda, where the root logger already has a handler.
+    """Gives the root logger a handler, as Lambda does. `logging.basicConfig` then does nothing.
 
     Otherwise a forgotten `level=DEBUG`, which was harmless on Lambda, would log botocore's requests.
     """
-    logging.basicConfig = original_basic_config
+    if not logging.root.handlers:
+        logging.root.addHandler(LogHandler())
 
 
 def connect():

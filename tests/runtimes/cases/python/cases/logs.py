@@ -80,3 +80,10 @@ def records_deprecation_warning(message):
     with warnings.catch_warnings(record=True, action="always") as caught:
         warnings.warn("the field `total` is deprecated", DeprecationWarning, stacklevel=1)
     return [(warning.category.__name__, str(warning.message)) for warning in caught]
+
+
+def configures_one_logger_with_dictionary(message):
+    """Every handler on the way to the root logger would write the line."""
+    handlers = {"console": {"class": "logging.StreamHandler"}}
+    logging.config.dictConfig({"version": 1, "handlers": handlers, "loggers": {"orders": {"handlers": ["console"]}}})
+    return len(logging.getLogger("orders").handlers + logging.root.handlers)
