@@ -6,18 +6,24 @@ after another, when the caller waits or returns. Pub/Sub's publisher gets a `Def
 A deferred task is called by the code that waits, on the same stack. That code is then *suspended*: it can't continue
 until the task has ended. If the task in turn waits for the suspended code, that is a deadlock, and the call fails.
 Other uses of threads raise an error that says what to do.
+
+Each task records when it would have started and ended on a thread. Timeouts and the order of results follow those times.
 """
 
 import _threading_local
 import asyncio
+import concurrent.futures
 import contextlib
 import contextvars
+import heapq
+import itertools
 import math
 import queue
 import threading
 import time
-from collections import deque
-from concurrent.futures import Future, ThreadPoolExecutor
+from collections import defaultdict, deque
+from collections.abc import Iterable, Iterator
+from concurrent.futures import ALL_COMPLETED, FIRST_COMPLETED, FIRST_EXCEPTION, Future, ThreadPoolExecutor
 
 from ..engine import owners
 
@@ -41,11 +47,39 @@ _deadlock = None
 
 original_sleep = time.sleep
 original_shutdown = ThreadPoolExecutor.shutdown
+original_as_completed, original_wait = concurrent.futures.as_completed, concurrent.futures.wait
 
 
 class DeferredFuture(Future):
     #: When a thread would have finished the task, on the monotonic clock.
     would_end = -math.inf
+    _would_start = None
+    _numbers = itertools.count()
+
+    def __init__(self, executor: ThreadPoolExecutor) -> None:
+        super().__init__()
+        self.number, self.submitted = next(self._numbers), time.monotonic()
+        if not hasattr(executor, "_free_times"):
+            executor._free_times = [-math.inf] * executor._max_workers
+        #: A heap with the time at which each of the executor's threads would be free. Running tasks take theirs out.
+        self.free_times: list[float] = executor._free_times
+
+    def would_start(self) -> float:
+        """When a thread would have started the task. Until it runs, assumes that it is its executor's next one."""
+        return self._would_start or max([self.submitted, *self.free_times[:1]])
+
+    @contextlib.contextmanager
+    def timed(self) -> Iterator[None]:
+        """Surrounds the task's function, and sets `would_end`."""
+        self._would_start = self.would_start()
+        delay = time.monotonic() - self._would_start
+        has_thread = self.free_times and heapq.heappop(self.free_times) is not None
+        try:
+            yield
+        finally:
+            self.would_end = time.monotonic() - delay
+            if has_thread:
+                heapq.heappush(self.free_times, self.would_end)
 
     def result(self, timeout=None):
         # `exception` runs the task to its end, whatever the timeout. If a thread would have needed longer than the
@@ -67,10 +101,9 @@ class Task:
     """A function that was submitted to an executor."""
 
     def __init__(self, executor, function, args, kwargs):
-        self.executor, self.future = executor, DeferredFuture()
+        self.executor, self.future = executor, DeferredFuture(executor)
         self._call = function, args, kwargs
         self._owner = owners.owner.get()
-        self._submitted = time.monotonic()
 
     def __call__(self):
         if not self.future.set_running_or_notify_cancel():
@@ -87,7 +120,7 @@ class Task:
         try:
             context = context_for_task(self.executor)
             context.run(owners.owner.set, self._owner)
-            with yielding(True), self._timed():
+            with yielding(True), self.future.timed():
                 result = context.run(function, *args, **kwargs)
             self.future.set_result(result)
         except BaseException as error:
@@ -97,15 +130,6 @@ class Task:
             asyncio._set_running_loop(loop)
             if loop:
                 asyncio.tasks._swap_current_task(loop, task)
-
-    @contextlib.contextmanager
-    def _timed(self):
-        """Sets the future's `would_end` to when the task would have ended if it had started when it was submitted."""
-        delay = time.monotonic() - self._submitted
-        try:
-            yield
-        finally:
-            self.future.would_end = time.monotonic() - delay
 
 
 def submit(self, function, /, *args, **kwargs):
@@ -135,6 +159,65 @@ def shutdown(self, wait=True, *, cancel_futures=False):
         if wait and not future.cancelled():
             future.exception()
     original_shutdown(self, wait)
+
+
+def as_completed(fs: Iterable[Future], timeout: float | None = None) -> Iterator[Future]:
+    """Replaces `concurrent.futures.as_completed`, which would yield the futures in the order in which their tasks run.
+
+    Before it yields a future, it runs only the tasks that threads would have started by then.
+    """
+    futures = set(fs)
+    if not are_deferred(futures):
+        yield from original_as_completed(futures, timeout)
+        return
+
+    end = math.inf if timeout is None else time.monotonic() + timeout
+    # The loop below takes the futures out, so that it doesn't keep the results that the caller has finished with.
+    queues, ended, unfinished, total = defaultdict(list), [], len(futures), len(futures)
+    for future in sorted(futures, key=lambda it: -it.number):
+        queues[id(future.free_times)].append(future)
+    del fs, futures
+
+    while unfinished:
+        waiting = min(filter(None, queues.values()), key=lambda it: it[-1].would_start(), default=None)
+        start = waiting[-1].would_start() if waiting else math.inf
+        if ended and ended[0][0] <= min(start, end):
+            unfinished -= 1
+            yield heapq.heappop(ended)[-1]
+        elif start <= end and waiting:
+            future = waiting.pop()
+            if not future.cancelled():
+                future.exception(None if timeout is None else max(end - time.monotonic(), 0))
+            heapq.heappush(ended, (future.would_end, future.number, future))
+        else:
+            raise TimeoutError(f"{unfinished} (of {total}) futures unfinished")
+
+
+def wait_for_futures(
+    fs: Iterable[Future], timeout: float | None = None, return_when: str = ALL_COMPLETED
+) -> tuple[set[Future], set[Future]]:
+    """Replaces `concurrent.futures.wait`."""
+    futures = set(fs)
+    if not are_deferred(futures) or return_when not in (ALL_COMPLETED, FIRST_COMPLETED, FIRST_EXCEPTION):
+        return original_wait(futures, timeout, return_when)
+
+    start = would_return = time.monotonic()
+    try:
+        for future in as_completed(futures, timeout):
+            would_return = max(would_return, future.would_end)
+            has_failed = not future.cancelled() and future.exception() is not None
+            if return_when == FIRST_COMPLETED or (return_when == FIRST_EXCEPTION and has_failed):
+                break
+    except TimeoutError:
+        would_return = max(would_return, start + timeout)
+
+    # `DeferredFuture.done` would run more tasks.
+    done = {it for it in futures if Future.done(it) and it.would_end <= would_return}
+    return concurrent.futures._base.DoneAndNotDoneFutures(done, futures - done)
+
+
+def are_deferred(futures: set[Future]) -> bool:
+    return all(isinstance(future, DeferredFuture) for future in futures)
 
 
 def context_for_task(executor) -> contextvars.Context:
@@ -282,6 +365,7 @@ def take_deadlock() -> RuntimeError | None:
 def install():
     ThreadPoolExecutor.submit = submit
     ThreadPoolExecutor.shutdown = shutdown
+    concurrent.futures.as_completed, concurrent.futures.wait = as_completed, wait_for_futures
     threading.Thread.start = start
     threading.Condition.wait = wait
     # `staticmethod` keeps the function from getting a `self` if a class stores it as an attribute. The built-in `sleep`

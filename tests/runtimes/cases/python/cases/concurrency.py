@@ -4,7 +4,7 @@ import asyncio
 import queue
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor, as_completed
+from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, as_completed, wait
 from contextvars import ContextVar
 from urllib.request import urlopen
 
@@ -152,3 +152,41 @@ def stops_waiting_for_slow_task(message):
             return future.result(timeout=0.01)
         except TimeoutError:
             return "timed out", future.result(timeout=20)
+
+
+def _sleep(seconds):
+    time.sleep(seconds)
+    return seconds
+
+
+def gets_fast_result_first(message):
+    with ThreadPoolExecutor(2) as pool:
+        return [it.result() for it in as_completed([pool.submit(_sleep, 1), pool.submit(_sleep, 0.01)])]
+
+
+def gets_queued_result_after_its_turn(message):
+    with ThreadPoolExecutor(1) as single, ThreadPoolExecutor(1) as other:
+        futures = [single.submit(_sleep, 1.5), single.submit(_sleep, 0.3), other.submit(_sleep, 0.5)]
+        return [it.result() for it in as_completed(futures)]
+
+
+def stops_collecting_after_timeout(message):
+    results = []
+    with ThreadPoolExecutor(2) as pool:
+        try:
+            for future in as_completed([pool.submit(_sleep, 2), pool.submit(_sleep, 0.01)], timeout=1):
+                results.append(future.result())
+        except TimeoutError as error:
+            results.append(str(error))
+    return results
+
+
+def stops_waiting_after_first_error(message):
+    with ThreadPoolExecutor(2) as pool:
+        futures = [pool.submit(_sleep, 1), pool.submit(int, "many")]
+        done, _ = wait(futures, return_when=FIRST_EXCEPTION)
+        return [future in done for future in futures]
+
+
+async def awaits_fast_thread_first(message):
+    return [await it for it in asyncio.as_completed([asyncio.to_thread(_sleep, it) for it in (1, 0.5, 0.01)])]
