@@ -17,7 +17,7 @@ In a component, these four folders are in the package `pumphouse_runtime`:
                 event_loop.py, owners.py   make asyncio work, and say whose task is running
                 tasks.py                   finds out what a task waits for
                 snapshot.py                the snapshot's steps, with bytecode.py
-                recorder.py, clock.py      record what each library uses while the build imports it
+                recorder.py, calls.py      record what each library uses while the build imports it
                 imports.py                 decides from that whether an instance may use the snapshot's copy
                 unusable.py                lets a library load although it imports something that can't work
                 sharing.py                 keeps instances from writing to the snapshot, so that they share its memory
@@ -30,6 +30,7 @@ In a component, these four folders are in the package `pumphouse_runtime`:
                 exchange.py                passes each request to the host
                 threads.py                 makes executors work
                 crypto.py                  derives keys and encrypts, through the host
+                modes.py                   remembers the permissions of files
                 system.py                  corrects the host's name, locales and `strftime`
     triggers/   aws_lambda.py              calls a Lambda function
                 cloud_run.py               calls a Cloud Run function

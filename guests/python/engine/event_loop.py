@@ -100,7 +100,11 @@ class EventLoop(BaseSelectorEventLoop):
         """
         if threads.deferred and threads.may_run_tasks():
             is_busy = self._selector.waiting or any(it._callback != self.run_deferred for it in self._ready)
+            earlier = len(self._ready)
             threads.run_deferred(0 if is_busy else self.next_due() or math.inf)
+            # Pass the results on in the order in which threads would have finished, as `asyncio.as_completed` expects.
+            added = [self._ready.pop() for _ in range(len(self._ready) - earlier)]
+            self._ready.extend(sorted(reversed(added), key=find_end))
 
     def add_signal_handler(self, sig, callback, *args):
         """The only signal that ever arrives is SIGTERM, which life_cycle.py simulates before the instance stops."""
@@ -116,6 +120,12 @@ class EventLoop(BaseSelectorEventLoop):
         """Does nothing. The standard method starts a thread to wait for the executor's threads, but we have no
         threads.
         """
+
+    async def getaddrinfo(self, host, port, **options):
+        """The standard method uses an executor, where `socket.getaddrinfo` can't see who has asked."""
+        if sockets.is_called_by_project():
+            return sockets.list_addresses(host, port)
+        return await super().getaddrinfo(host, port, **options)
 
     async def sock_connect(self, sock, address):
         """The standard method would report only an error's number, without the host's advice."""
@@ -167,6 +177,12 @@ class EventLoop(BaseSelectorEventLoop):
             await self.wait_for(tcp.Interest(stream, tcp.WRITE))
 
     create_server = create_datagram_endpoint = create_unix_connection = create_unix_server = sockets.refuse
+
+
+def find_end(callback: asyncio.Handle) -> float:
+    """If a callback passes on the result of an executor's function, returns when a thread would have finished that."""
+    futures = (it for it in callback._args or () if isinstance(it, threads.DeferredFuture))
+    return next((future.would_end for future in futures), -math.inf)
 
 
 class InstanceLoop(EventLoop):

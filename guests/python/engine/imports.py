@@ -5,7 +5,7 @@ Using the snapshot's copy of a library is fast, but that copy may be wrong. A li
 `REGION = os.getenv("AWS_REGION")` at its top has stored None during the build. One that has drawn a random ID would
 have the same ID in all instances.
 
-So the build records what each library uses (recorder.py, clock.py), and `set_aside` then moves all libraries out of
+So the build records what each library uses (recorder.py, calls.py), and `set_aside` then moves all libraries out of
 `sys.modules`. When the handler imports one, Python asks our `Finder`. If importing the library's files would give the
 same result, the finder puts the saved modules back. Otherwise, Python imports the files as usual.
 """
@@ -41,6 +41,8 @@ class Package:
     dependencies: set[str] = field(default_factory=set)
     #: The environment variables that it read. During the build, none of them was set.
     variables: set[str] = field(default_factory=set)
+    #: The paths that it looked at, outside the libraries. During the build, the project's files didn't exist.
+    paths: set[str] = field(default_factory=set)
     #: Whether it used something that differs between instances, such as random numbers or the time.
     depends_on_instance: bool = False
 
@@ -116,6 +118,9 @@ def can_use_snapshot(name: str) -> bool:
         if member not in sys.modules and member not in sys.stdlib_module_names and is_in_project(member):
             return False
         if package.depends_on_instance or any(map(is_changed, package.variables)):
+            return False
+        # After `chdir`, the library might also build other paths than it did during the build.
+        if package.paths and (os.getcwd() != "/" or any(map(os.path.exists, package.paths))):
             return False
     return True
 

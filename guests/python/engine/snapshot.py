@@ -14,8 +14,8 @@ import traceback
 import pumphouse
 
 from ..libraries import ALL_LIBRARIES
-from ..platform import crypto, sockets, system, threads, tls
-from . import BUILD, LIBRARIES, bytecode, clock, event_loop, handles, hooks, host, imports, recorder, sharing, unusable
+from ..platform import crypto, modes, sockets, system, threads, tls
+from . import BUILD, LIBRARIES, bytecode, calls, event_loop, handles, hooks, host, imports, recorder, sharing, unusable
 
 #: Modules that the standard library imports only when it first needs them. We import them into the snapshot, or every
 #: instance would load them from files.
@@ -39,7 +39,7 @@ def prepare():
     if request["needs_standard_library"]:
         bytecode.export_standard_library(f"{BUILD}/python")
 
-    with recorder.recording(), clock.watching():
+    with recorder.recording(), calls.watching():
         # Compiling the large files of namespaces such as `google` takes much memory, and WebAssembly's memory never
         # shrinks. If we compile first, the imports reuse that memory.
         for name in LARGE_NAMESPACES:
@@ -85,7 +85,7 @@ def install_stand_ins(native_modules: dict[str, str]):
 
     imports.native_modules.update(native_modules)
     sys.meta_path.insert(0, imports.Finder(hooks.find_patch))
-    for module in (crypto, event_loop, host, sockets, system, threads, unusable):
+    for module in (crypto, event_loop, host, modes, sockets, system, threads, unusable):
         module.install()
     hooks.run(hooks.install)
 

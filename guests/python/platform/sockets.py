@@ -5,6 +5,7 @@ and the timeouts that clients expect. For other callers, it has a `Stream` (tcp.
 """
 
 import errno
+import ipaddress
 import itertools
 import select
 import selectors
@@ -12,16 +13,21 @@ import socket
 import sys
 import time
 import weakref
+from typing import NoReturn
 
-from ..engine import imports
+from ..engine import LIBRARIES, RUNTIME, STANDARD_LIBRARY, imports
 from ..libraries import ALL_LIBRARIES
-from . import exchange, tcp, tls
+from . import exchange, system, tcp, tls
 from .connection import Connection, normalize, unsupported
 
 ONLY_TCP = "a handler can't listen, bind, or use UDP or Unix sockets; connect to a server in `grants.tcp`"
 
 #: These modules use `grants.http`. Their `connect` succeeds without reaching the server.
 HTTP_CLIENTS = [module for library in ALL_LIBRARIES for module in library.http_clients]
+
+#: The options that are 0 for a new socket on every system. We don't know the defaults of the others.
+ZERO_OPTIONS = {(socket.SOL_SOCKET, it) for it in (socket.SO_ERROR, socket.SO_KEEPALIVE, socket.SO_REUSEADDR)}
+ZERO_OPTIONS.add((socket.IPPROTO_TCP, socket.TCP_NODELAY))
 
 #: Made-up file descriptors, far above those of real files. `find_socket` finds a socket by its number.
 _numbers = itertools.count(1_000_000)
@@ -49,7 +55,7 @@ class Socket:
         self.family, self.proto = family, proto
         self.type = type & ~(socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
         self.timeout = 0.0 if type & socket.SOCK_NONBLOCK else socket.getdefaulttimeout()
-        self._options = {}
+        self._options = {(socket.SOL_SOCKET, socket.SO_TYPE): self.type}
 
     def connect(self, address):
         if self.type != socket.SOCK_STREAM or isinstance(address, (str, bytes)):
@@ -227,11 +233,15 @@ class Socket:
 
     def setsockopt(self, level, option, value, _length=None):
         """Only remembers the value for `getsockopt`. The host sets the real options, such as TCP_NODELAY."""
+        if level == socket.SOL_SOCKET and option in (socket.SO_RCVTIMEO, socket.SO_SNDTIMEO):
+            raise unsupported("a handler can't set a socket's timeout as an option; use settimeout()")
         self._options[level, option] = value
 
     def getsockopt(self, level, option, _length=None):
         if (level, option) == (socket.SOL_SOCKET, socket.SO_ERROR) and self.stream:
             return error_number(self.stream.is_established)
+        if (level, option) not in self._options and (level, option) not in ZERO_OPTIONS:
+            raise unsupported("a handler can't read this option of a socket, because the host sets it")
         return self._options.get((level, option), 0)
 
     def getsockname(self):
@@ -245,10 +255,11 @@ class Socket:
     def getpeercert(self, binary_form=False):
         """Makes up a certificate with the server's name, because libraries check that name.
 
-        That is safe: the host checks the real certificate, and sends nothing unless it has this name.
+        That is safe: the host checks the real certificate, and sends nothing unless it has this name. The
+        project's own code would ask for more, such as the date of expiry.
         """
-        if binary_form:
-            raise unsupported("a handler can't see the server's certificate, so it can't check a fingerprint")
+        if binary_form or is_called_by_project():
+            raise unsupported("a handler can't see the server's certificate; the host verifies it")
         host = normalize(self.server_hostname or self.getpeername()[0])
         is_address = ":" in host or host.replace(".", "").isdigit()
         return {"subjectAltName": (("IP Address" if is_address else "DNS", host),)}
@@ -295,15 +306,45 @@ def is_called_by_http_client() -> bool:
     return any(client in module for client in HTTP_CLIENTS)
 
 
+def is_called_by_project() -> bool:
+    """Whether the project's own code has called the function that calls this."""
+    return not sys._getframe(2).f_code.co_filename.startswith((f"{LIBRARIES}/", f"{RUNTIME}/", f"{STANDARD_LIBRARY}/"))
+
+
 def getaddrinfo(host, port, family=0, type=0, proto=0, flags=0):
-    """The host looks up the name when it connects, so the name stands in for the address."""
+    """A library that passes a port is about to connect. It gets the name in place of an address, because grants list
+    names, and the host looks them up when it connects. Other callers want the address itself.
+    """
     if type == socket.SOCK_DGRAM:
         raise socket.gaierror(socket.EAI_SOCKTYPE, ONLY_TCP)
-    return [(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP, "", (host, port))]
+    if port and not is_called_by_project():
+        return [(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP, "", (host, port))]
+    return list_addresses(host, port)
 
 
-def refuse_lookup(name, *_):
-    raise socket.gaierror(socket.EAI_FAIL, f"a handler can't look up {name}; connect to the name instead")
+def list_addresses(host: str | bytes | None, port: int | str | None) -> list[tuple]:
+    address = (look_up(host or "localhost"), int(port or 0))
+    family, address = (socket.AF_INET6, (*address, 0, 0)) if ":" in address[0] else (socket.AF_INET, address)
+    return [(family, socket.SOCK_STREAM, socket.IPPROTO_TCP, "", address)]
+
+
+def look_up(name: str | bytes) -> str:
+    """Answers only if that needs no name server."""
+    name = normalize(name)
+    try:
+        return str(ipaddress.ip_address("127.0.0.1" if name == "localhost" else name))
+    except ValueError:
+        pass
+    refuse_lookup(name)
+
+
+def refuse_lookup(name: str | bytes) -> NoReturn:
+    name = normalize(name)
+    # No name server knows these. Libraries such as smtplib look up their own machine, and expect that this may fail.
+    if name in (system.host_name, "localhost", "127.0.0.1", "0.0.0.0", "::1") or name.endswith(".invalid"):
+        raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
+    # Not an `OSError`, which the caller would take as proof that the name doesn't exist.
+    raise RuntimeError(f"a handler can't look up {name}; connect to the name, as with socket.create_connection()")
 
 
 def find_socket(file) -> Socket | None:
@@ -360,7 +401,9 @@ def install():
     # Otherwise urllib3 would try to bind a socket, to find out whether IPv6 works.
     socket.has_ipv6 = False
     socket.getaddrinfo = getaddrinfo
-    socket.gethostbyname = socket.gethostbyname_ex = socket.gethostbyaddr = socket.getnameinfo = refuse_lookup
+    socket.gethostbyname, socket.gethostbyaddr = look_up, refuse_lookup
+    socket.gethostbyname_ex = lambda name: (name, [], [look_up(name)])
+    socket.getnameinfo = lambda address, _flags: refuse_lookup(address[0])
 
     # Libraries fall back to `select` if there is no `poll`.
     select.select = select_sockets

@@ -1,5 +1,5 @@
 """Corrects what the C library for WebAssembly gets wrong or leaves out: the host's name, the home folder, locales,
-`strftime`, the process's time, and reading a file that is open for appending.
+`strftime`, processor time, and reading a file that is open for appending.
 """
 
 import _locale
@@ -13,9 +13,9 @@ import posixpath
 import re
 import socket
 import time
+from typing import NoReturn
 
 from ..engine import imports
-from ..engine.recorder import CLOCK_START_SECONDS
 
 #: The home folder, unless the variable HOME is set. Handlers in JavaScript have the same one.
 HOME = "/"
@@ -101,9 +101,9 @@ def format_directive(directive: re.Match, moment) -> str:
     return text.rjust(width, "0" if padding == ["0"] else " ")
 
 
-def process_time() -> float:
-    """The host doesn't tell an instance its processor time. This is the time since its start, which is never less."""
-    return time.monotonic() - CLOCK_START_SECONDS
+def refuse_processor_time() -> NoReturn:
+    """The C library would count waiting too, because the host doesn't tell an instance its processor time."""
+    raise RuntimeError("a handler can't measure its processor time; use time.perf_counter() for the elapsed time")
 
 
 class AppendingFile(io.FileIO):
@@ -138,8 +138,7 @@ def install():
     # `staticmethod` keeps the function from getting a `self` if a class stores it as an attribute. The built-in `open`
     # doesn't get one either.
     builtins.open = io.open = staticmethod(open_file)
-    time.process_time, time.process_time_ns = process_time, lambda: int(process_time() * 1e9)
-    os.times = lambda: os.times_result((process_time(), 0.0, 0.0, 0.0, time.monotonic()))
+    time.process_time = time.process_time_ns = os.times = staticmethod(refuse_processor_time)
     socket.gethostname = platform.node = gethostname
     os.uname = uname
     posixpath.expanduser = expanduser

@@ -14,6 +14,7 @@ from contextlib import ExitStack, contextmanager
 
 import sample_date
 import sample_plain
+import sample_settings
 import sample_time
 import sample_unusable
 
@@ -127,8 +128,55 @@ def large_holes():
 
 def clock():
     """Libraries that read the clock at import must have been imported by this instance, and not by the build."""
-    instance_started = time.time() - time.process_time()
+    from pumphouse_runtime.engine.recorder import CLOCK_START_SECONDS
+
+    instance_started = time.time() - (time.monotonic() - CLOCK_START_SECONDS)
     assert min(sample_date.IMPORTED, sample_time.IMPORTED) > instance_started - 1
+
+
+def project_files():
+    assert sample_settings.CURRENCY == "EUR"
+    assert os.access("settings.json", os.R_OK) and os.access("/tmp", os.W_OK | os.X_OK)
+    assert not os.access("settings.json", os.W_OK) and not os.access("settings.json", os.X_OK)
+
+
+def file_modes():
+    import tempfile
+
+    from pumphouse_runtime.platform import modes
+
+    before = dict(modes._modes)
+    with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryFile(), tempfile.NamedTemporaryFile():
+        for _ in range(2):
+            descriptor, path = tempfile.mkstemp(dir=folder)
+            os.close(descriptor)
+            os.replace(path, f"{folder}/report")
+    assert modes._modes == before
+
+
+def unknown_answers():
+    """The sandbox doesn't know these answers, and must not invent them."""
+    import socket
+
+    async def look_up():
+        await asyncio.get_running_loop().getaddrinfo("orders.test", 443)
+
+    for function, reason in [
+        (time.process_time, "perf_counter"),
+        (os.times, "perf_counter"),
+        (lambda: socket.gethostbyname("orders.test"), "can't look up"),
+        (lambda: socket.getaddrinfo("orders.test", 443), "can't look up"),
+        (lambda: asyncio.run(look_up()), "can't look up"),
+    ]:
+        with raises(RuntimeError, reason):
+            function()
+    with raises(OSError, "can't read this option"):
+        socket.socket().getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF)
+    with raises(OSError, "settimeout"):
+        socket.socket().setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, bytes(16))
+    with raises(OSError, "can't see the server's certificate"):
+        socket.socket().getpeercert()
+    assert socket.getfqdn() == socket.gethostname()
 
 
 def lambda_results():

@@ -1,13 +1,15 @@
 """A library for tests that reads no variable and no date at import, so instances can use the snapshot's copy."""
 
-import os
 import random
 import sys
 import time
+from pathlib import Path
 
 print("a library may print while it is imported")
 
-IS_FROM_SNAPSHOT = not os.path.exists("/handler.py")
+IS_FROM_SNAPSHOT = sys.argv != ["handler"]
+# Neither a missing file nor one of its own keeps instances from using the snapshot.
+HAS_FILES = Path("missing.json").exists(), Path(__file__).exists()
 STARTED = time.monotonic()
 EPOCH = time.gmtime(0)
 GENERATOR = random.Random()

@@ -112,3 +112,25 @@ def reads_file_that_is_open_for_appending(message):
             log.seek(0)
             log.write("shipped\n")
         return before, Path(folder, "audit.log").read_text()
+
+
+def keeps_mode_after_chmod(message):
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        (folder / "keys").mkdir(0o700)
+        (folder / "keys/new").write_text("secret")
+        (folder / "keys/new").chmod(0o400)
+        (folder / "keys/new").rename(folder / "keys/key")
+        shutil.copytree(folder / "keys", folder / "copy")
+        (folder / "copy").rename(folder / "backup")
+        return sorted((str(path.relative_to(folder)), oct(path.stat().st_mode)) for path in folder.rglob("*"))
+
+
+def archives_readable_files(message):
+    import tarfile
+
+    with tempfile.TemporaryDirectory() as folder, tarfile.open(fileobj=io.BytesIO(), mode="w") as archive:
+        Path(folder, "report.csv").write_bytes(REPORT)
+        archive.add(folder, "reports")
+        # The other bits depend on the machine's umask.
+        return [(entry.name, oct(entry.mode & 0o700), entry.mtime > 0) for entry in archive]
