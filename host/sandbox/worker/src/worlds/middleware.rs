@@ -132,7 +132,7 @@ impl<'a> Scope<'a> {
     }
 
     fn origin(&self, kind: Kind, index: u32) -> Option<usize> {
-        self.origins.get(index as usize).copied().filter(|_| kind == Kind::Instance)
+        if kind == Kind::Instance { self.origins.get(index as usize).copied() } else { None }
     }
 }
 
