@@ -44,7 +44,7 @@ use run::Run;
 /// The test tries seeds from the given one upwards, until one has all the tags. Adding a random
 /// choice changes what seeds mean, and that search can then take a minute. If so, replace the seed
 /// here with the one that the run prints.
-const FIXED_RUNS: [(u64, &str); 15] = [
+const FIXED_RUNS: [(u64, &str); 16] = [
     (
         14_399,
         "sqs,isolation,hosts=3,shared-store,key=header,database,publishes,deletes,destination-outage,lose-commit-answers",
@@ -91,6 +91,7 @@ const FIXED_RUNS: [(u64, &str); 15] = [
         18_401,
         "embedded,isolation,manual-transactions,publishes,kill,crash-database,lose-commit-answers",
     ),
+    (0, "embedded,isolation,publishes,charges,rename-subscription"),
     (474, "embedded,isolation,batches,database,key=header,publishes,kill,lose-commit-answers"),
     (0, "embedded,isolation,no-database,no-shared-store,defaults,kill,redrive,discard"),
 ];

@@ -80,7 +80,7 @@ async fn s_8_a_retry_outlasts_the_time_to_live_and_is_counted() {
         server.pika(&format!("channel.basic_publish('', '{}', 'a')", setup.queue)).await.unwrap();
         release(&*source, &next(&*source).await, Duration::from_secs(6)).await;
         let retry = next(&*source).await;
-        assert_eq!((body(&retry), count(&retry)), ("a", 1), "{kind}");
+        assert_eq!((body(&retry), count(&retry).0), ("a", 1), "{kind}");
     }
 }
 

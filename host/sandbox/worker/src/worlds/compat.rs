@@ -74,7 +74,10 @@ pub(crate) enum Incompatibility {
         "it imports {import}, which this host does not offer yet; `{grant}` is reserved for it"
     )]
     Reserved { import: String, grant: &'static str },
-    #[error("it imports {0}, which this host does not offer")]
+    #[error(
+        "it imports {0}, which this host does not offer{advice}",
+        advice = if .0.starts_with("pumphouse:") { "; rebuild it for this host, or update the host" } else { "" }
+    )]
     UnknownImport(String),
     #[error(
         "it exports {0}, which this host would never call; rebuild it for this host, or update the host"
