@@ -307,11 +307,20 @@ impl<'a> Redriver<'a> {
                     .ok_or(Failed(UNMATCHED_BY_NAMED.into()))?
             }
         };
+        // `check_mark` has made sure that a committed call isn't repeated.
+        let (plan, detail) = if entry.is_committed && !self.options.force {
+            let missing = format!("the missing messages of {handlers}, without a call");
+            (format!("to publish {missing}"), format!("by publishing {missing}"))
+        } else {
+            (
+                format!("to call {handlers}"),
+                format!("by {handlers} (new message id {})", message.id),
+            )
+        };
         if self.request.dry_run {
-            return Ok(EntryResult::new(DeadLetterResult::Planned, format!("to call {handlers}")));
+            return Ok(EntryResult::new(DeadLetterResult::Planned, plan));
         }
 
-        let detail = format!("by {handlers} (new message id {})", message.id);
         match pump.redrive(message, to).await {
             Ok(()) => Ok(EntryResult::new(DeadLetterResult::Handled, detail)),
             Err(RedriveError::Host(error)) => Err(Failed(error.into())),

@@ -8,7 +8,7 @@ from pathlib import Path
 print("a library may print while it is imported")
 
 IS_FROM_SNAPSHOT = sys.argv != ["handler"]
-# Neither a missing file nor one of its own keeps instances from using the snapshot.
+# Neither a missing file nor this package's file keeps instances from using the snapshot.
 HAS_FILES = Path("missing.json").exists(), Path(__file__).exists()
 STARTED = time.monotonic()
 EPOCH = time.gmtime(0)

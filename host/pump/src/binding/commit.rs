@@ -251,7 +251,11 @@ impl Committer {
             mark.id != deduplicate::id_hash(attempt.incoming);
 
         let outbox = self.new_outbox(attempt.incoming, mark.id);
-        self.publish_encoded(&outbox, mark.messages, is_canary, attempt).await
+        let published = self.publish_encoded(&outbox, mark.messages, is_canary, attempt).await?;
+        if let (Ok(()), Some(unsent)) = (&published, &self.unsent) {
+            Box::pin(unsent.tidy(attempt.incoming)).await;
+        }
+        Ok(published)
     }
 
     /// Publishes the messages that an earlier call has left in the store (T-7).

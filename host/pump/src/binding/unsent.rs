@@ -5,10 +5,12 @@
 //! Codes such as T-6 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use pumphouse_contract::ports::{UnsentKey, UnsentStore};
 use pumphouse_contract::store::StoreError;
+use tokio::time::timeout;
 
 use super::attempt::Attempt;
 use super::deduplicate::id_at_source;
@@ -16,6 +18,8 @@ use super::store::StoreClient;
 use crate::incoming::Incoming;
 use crate::settings::BindingSettings;
 use crate::waiter::Recalled;
+
+const TIDY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The unsent messages of one handler that has a database.
 pub(super) struct Unsent {
@@ -75,6 +79,14 @@ impl Unsent {
         let key = self.key(attempt.incoming);
         let request = self.client.retry(|| self.store.remove(&key));
         self.client.after_call(&mut attempt.waiter, request).await
+    }
+
+    /// Call this when a mark's messages are published. An earlier delivery may have saved some of
+    /// them. If the store is down, they stay, so that the delivery doesn't wait for it.
+    pub(super) async fn tidy(&self, incoming: &Incoming<'_>) {
+        if self.publishes && !incoming.may_be_first_delivery() {
+            let _ = timeout(TIDY_TIMEOUT, self.store.remove(&self.key(incoming))).await;
+        }
     }
 
     fn key(&self, incoming: &Incoming<'_>) -> UnsentKey {

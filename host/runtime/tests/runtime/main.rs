@@ -22,7 +22,7 @@ mod start;
 /// prints a fixed answer that describes a small component.
 fn endless_compiler() -> pumphouse_runtime::WorkerProgram {
     let no_bundle = r"A\0\0\0\0\0\0\0\0";
-    let summary = r"A\012\0\0\0\0\0\0\0\0\0\0\001\377\377\377\177\0\0";
+    let summary = r"A\013\0\0\0\0\0\0\0\0\0\0\0\001\377\377\377\177\0\0";
     let line =
         format!("[ $7 = 0 ] && exec sleep 600; cat > /dev/null; printf '{no_bundle}{summary}'");
     let arguments = ["-c", &line, "worker"].map(Into::into).into();
