@@ -134,11 +134,13 @@ impl Inspector {
             }
             Err(failures) => {
                 // Drop the warnings of the last answer. An old warning, such as one about a
-                // broker's alarm, would distract from the error.
+                // broker's alarm, would distract from the error. The error may also mean that its
+                // route for rejected messages is gone.
                 if let Some(old) = &mut self.source
                     && has_error(&failures)
                 {
                     old.warnings.clear();
+                    old.routes_rejections_to = None;
                 }
                 failures
             }

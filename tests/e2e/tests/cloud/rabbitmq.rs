@@ -216,7 +216,7 @@ fn c_12_the_store_takes_over_if_the_exchange_loses_its_queue() {
     host.wait_until(TIMEOUT, "the first rejection", || depth(&rejected) == 1);
 
     pika(&format!("channel.queue_delete('{rejected}')"));
-    host.wait_until(RECOVERY_TIMEOUT, "the check", || host.log.text().contains("does not exist"));
+    host.wait_until(RECOVERY_TIMEOUT, "the check", || host.log.text().contains("must exist"));
     send("", &queue, &json!({ "do": "trap" }));
     let exported = || env.dead_letters(&["export", "--all"]).stdout.lines().count();
     host.wait_until(TIMEOUT, "the second rejection", || exported() == 1);
