@@ -131,7 +131,8 @@ async function keepSettings() {
   const withHook = new Pool({ onConnect: (client) => sleep(1).then(() => client.query("SET lock_timeout = '3s'")) });
   assert.deepEqual(await Promise.all([client, fromUrl, pool, withHook].map(show)), ["1s", "2s", "0", "3s"]);
 
-  await client.query("SET lock_timeout = '4s'; BEGIN; SET lock_timeout = '5s'; ROLLBACK");
+  await client.query("SET lock_timeout = '4s'");
+  await client.query("BEGIN; SET lock_timeout = '5s'; ROLLBACK");
   assert.deepEqual(await Promise.all([pool, client].map(show)), ["0", "4s"]);
 
   const clients = await Promise.all([fromUrl.connect(), fromUrl.connect()]);
