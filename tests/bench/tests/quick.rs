@@ -51,7 +51,7 @@ fn messages_and_idle_hosts_need_few_statements() {
     let table = run("store");
     let statements = |name: &str| number(&table, &format!("{name}: statements"));
 
-    // The limits leave room for heartbeats, purges and new connections, which a slow run includes.
+    // The limits leave room for purges and new connections.
     assert!(statements("message without deduplication") < 0.1, "{table}");
     assert!((1.5..3.0).contains(&statements("message at concurrency 1")), "{table}");
     assert!(statements("message at concurrency 256") < 1.0, "{table}");

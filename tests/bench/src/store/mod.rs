@@ -65,11 +65,16 @@ async fn measure(options: &Options) -> Result<Vec<Row>> {
     let wal = |work: Work| 1_000.0 * (work.wal_bytes + removal.wal_bytes) / 1e6;
     let disk = 1_000.0 * 86_400.0 * bytes_per_mark / 1e9;
 
+    // A host's heartbeats don't depend on its messages, so a slow machine would count more of them
+    // for each message.
+    let idle_rate = idle.statements / idle.seconds;
+    let statements = |work: Work| (work.statements - idle_rate * work.seconds).max(0.0);
+
     let results = [
-        ("message without deduplication: statements", plain.statements, ""),
-        ("message at concurrency 1: statements", serial.statements, ""),
-        ("message at concurrency 256: statements", batched.statements, ""),
-        ("second of an idle host: statements", idle.statements, ""),
+        ("message without deduplication: statements", statements(plain), ""),
+        ("message at concurrency 1: statements", statements(serial), ""),
+        ("message at concurrency 256: statements", statements(batched), ""),
+        ("second of an idle host: statements", idle_rate, ""),
         ("estimate: messages per database core, not batched", per_core(serial), "/s"),
         ("estimate: messages per database core, batched", per_core(batched), "/s"),
         ("estimate: idle hosts per database core", 1e6 / idle.cpu, ""),

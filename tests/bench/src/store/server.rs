@@ -1,7 +1,7 @@
 //! A PostgreSQL server, and what it reports about its own work.
 
 use std::collections::HashMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use pumphouse_store::Store;
@@ -39,6 +39,7 @@ pub(super) struct Server {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Work {
     pub(super) statements: f64,
+    pub(super) seconds: f64,
     /// Processor time of all its processes, in microseconds.
     pub(super) cpu: f64,
     pub(super) wal_bytes: f64,
@@ -46,6 +47,7 @@ pub(super) struct Work {
 
 /// The server's totals at one moment.
 pub(super) struct Counters {
+    at: Instant,
     statements: f64,
     wal_bytes: f64,
     cpu_by_process: HashMap<i32, f64>,
@@ -104,7 +106,8 @@ impl Server {
             processes.filter_map(|id| Some((id, processor_time(id)?))).collect();
         ensure!(!cpu_by_process.is_empty(), "can't read processor times from /proc");
 
-        Ok(Counters { statements: row.try_get(0)?, wal_bytes: row.try_get(1)?, cpu_by_process })
+        let (statements, wal_bytes) = (row.try_get(0)?, row.try_get(1)?);
+        Ok(Counters { at: Instant::now(), statements, wal_bytes, cpu_by_process })
     }
 
     /// Returns the server's work since `before`, divided by `units`. The connections that did the
@@ -116,6 +119,7 @@ impl Server {
 
         Ok(Work {
             statements: (now.statements - before.statements) / units,
+            seconds: (now.at - before.at).as_secs_f64() / units,
             cpu: cpu / units,
             wal_bytes: (now.wal_bytes - before.wal_bytes) / units,
         })
