@@ -367,11 +367,8 @@ impl Caller {
         } else {
             Ending::Finished { has_committed: false }
         };
-        if report.has_write_after_commit
-            && !self.committer.repeats_writes()
-            && let Some(fault) = undone_commit::find_fault(&report, &ending, is_canary)
-        {
-            (report.result, ending) = (Err(fault), Ending::Unrepeatable);
+        if report.has_write_after_commit && !self.committer.repeats_writes() {
+            undone_commit::prevent_repeat(&mut report, &mut ending, is_canary);
         }
         Ok(Executed { report, took, ending })
     }

@@ -12,33 +12,38 @@ use pumphouse_contract::{BatchReport, Fault, FaultKind, Outcome};
 
 use super::call_end::Ending;
 
-/// Dead letters are recognized by this text, so it must not change.
-const CAUSE: &str = "not retried, because that could repeat the HTTP write";
-const ADVICE: &str = "that followed the handler's commit, which is rolled back; set \
+/// Starts the error of such a dead letter. A redrive looks for this text, so it must not change.
+const CAUSE: &str = "an HTTP write followed the handler's commit, which is rolled back";
+const ADVICE: &str = "not retried, because that could repeat the write; set \
     `grants.database.transactions` to \"manual\" to keep such commits, or to \"per_call\" to retry anyway";
 
-/// Whether a dead letter with this error was rejected because another call could repeat an HTTP
-/// write (T-9).
+/// Whether another call for a dead letter with this error could repeat an HTTP write (T-9).
 #[must_use]
 pub fn may_repeat_write(error: &str) -> bool {
     error.contains(CAUSE)
 }
 
-/// The fault that rejects the call's messages. `None` if no other call would follow.
-pub(super) fn find_fault(report: &BatchReport, ending: &Ending, is_canary: bool) -> Option<Fault> {
-    let fault = match (ending, &report.result) {
-        (Ending::Finished { has_committed: true }, _) => return None,
+/// Unless the host has committed the call, makes its messages dead letters that name the risk.
+pub(super) fn prevent_repeat(report: &mut BatchReport, ending: &mut Ending, is_canary: bool) {
+    let fault = match (&*ending, &mut report.result) {
+        (Ending::Finished { has_committed: true }, _) => return,
         (Ending::Interrupted(cause), _) => {
             let (Interruption::Conflict(why) | Interruption::Outage(why) | Interruption::Disk(why)) =
                 cause;
             Fault::new(FaultKind::Host, format!("the transaction was interrupted: {why}"))
         }
         (_, Err(fault)) => fault.clone(),
-        // After a canary's rejection, the active version gets the message.
-        (_, Ok(outcomes)) if matches!(outcomes[..], [Outcome::Reject(..)]) && !is_canary => {
-            return None;
-        }
-        (_, Ok(_)) => Fault::new(FaultKind::Error, "the handler didn't acknowledge"),
+        (_, Ok(outcomes)) => match &mut outcomes[..] {
+            // A rejection is final, so it keeps its reason. But after a canary's, the active
+            // version would get the message.
+            [Outcome::Reject(rejection)] if !is_canary => {
+                rejection.description = format!("{CAUSE}; {}", rejection.description);
+                return;
+            }
+            _ => Fault::new(FaultKind::Error, "the handler didn't acknowledge"),
+        },
     };
-    Some(Fault { detail: format!("{CAUSE} {ADVICE}; the failure was: {}", fault.detail), ..fault })
+
+    let detail = format!("{CAUSE}; {ADVICE}; the failure was: {}", fault.detail);
+    (report.result, *ending) = (Err(Fault { detail, ..fault }), Ending::Unrepeatable);
 }

@@ -1,6 +1,8 @@
 //! Tests that no call repeats an HTTP write that has followed the handler's own commit.
 
-use super::{assert_rejected, handle};
+use pumphouse_pump::may_repeat_write;
+
+use super::{assert_rejected, handle, rejections};
 use crate::common::Setup;
 use crate::common::ledger::{Ending, Has, Ledger};
 
@@ -60,4 +62,16 @@ async fn t_9_the_active_version_does_not_repeat_a_canarys_write() {
         assert_rejected(&setup, "not retried");
         assert_eq!(ledger.records().calls.len(), 1, "{ending:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn t_9_a_rejection_after_the_write_warns_a_redrive() {
+    let ledger = Ledger::default();
+    let setup = writing(&ledger, Ending::Reject);
+
+    handle(&setup, "a").await;
+
+    let rejections = rejections(&setup);
+    assert!(matches!(&rejections[..], [only] if may_repeat_write(only)), "{rejections:?}");
+    assert!(!rejections[0].contains("not retried"), "the handler's rejection must stay one");
 }
