@@ -178,6 +178,12 @@ impl Evidence {
         starved.any(|line| call.is_quoted_in(line))
     }
 
+    /// Whether the call missed its deadline. It may have logged its success before that.
+    pub(crate) fn has_missed_deadline(&self, call: &Call) -> bool {
+        let is_late = |line: &&Line| matches!(line.field("fault"), "deadline" | "starved");
+        self.failed_calls.iter().filter(is_late).any(|line| call.is_quoted_in(line))
+    }
+
     /// Whether any handler may have had a fault with this call's message. A call can miss its
     /// deadline before its first log line, and the fault's log line then doesn't quote the message.
     /// So such a fault counts if it happened between the message's sending and `call`.

@@ -39,6 +39,8 @@ pub(super) enum Excuse {
     EndedStream,
     /// A redrive with `--via source` published a new message, which may join a batch (rule B-3).
     RedriveViaSource,
+    /// A redrive could repeat the HTTP write of the failed call, so it needs `--force` (rule T-9).
+    NeedsForce,
     /// An earlier dead letter in an ordered destination hid this one from a job.
     HiddenByOrder,
     /// An interrupted job still had the lease of the dead letter.

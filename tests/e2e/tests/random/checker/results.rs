@@ -5,7 +5,7 @@ use super::Checker;
 use super::excuses::{Excuse, first_of};
 use crate::evidence::{DeadLetter, History};
 use crate::journal::{Effect, Period, Redriven, Suspicion};
-use crate::protocol::{PERMANENT, Until};
+use crate::protocol::{Failure, PERMANENT, Until};
 
 /// The longest time from a rejection until its dead letter is in the queue.
 const COPY_SECONDS: i64 = 5;
@@ -76,11 +76,6 @@ fn the_last_redrive_repairs_everything<'a>(checker: &mut Checker<'a>, history: &
     if is_applied && !(checker.features.publishes && history.events.is_empty()) {
         return;
     }
-    // These dead letters may need `--force` (rule T-9).
-    let has_database = checker.features.handlers_with_database.contains(&history.handler.as_str());
-    if checker.features.charges && has_database {
-        return;
-    }
 
     // The last redrive names no handler, so it can't repair a dead letter whose handler is unclear.
     // That is the case if the broker itself has moved the message, so that it has no error, or if
@@ -96,7 +91,11 @@ fn the_last_redrive_repairs_everything<'a>(checker: &mut Checker<'a>, history: &
             && checker.is_affected(Effect::Renames, life);
         // The event of a committed transaction waits in the store of the host that has called.
         let features = checker.features;
+        let has_charged = features.charges
+            && features.handlers_with_database.contains(&history.handler.as_str())
+            && failure.is_some_and(|(failure, _)| *failure == Failure::Trap);
         let excuse = first_of([
+            (Excuse::NeedsForce, has_charged),
             (Excuse::Renamed, is_renamed),
             (Excuse::SeparateStores, is_applied && features.hosts > 1 && !features.shares_store),
             (Excuse::LostStore, is_applied && checker.journal.has(Effect::LosesStore, life)),

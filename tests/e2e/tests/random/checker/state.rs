@@ -52,7 +52,10 @@ fn repeats_have_a_cause<'a>(checker: &mut Checker<'a>, history: &'a History) {
         let is_unprotected = !has_marks_in_database(checker, history);
         let has_lost_answer =
             !checker.commits_on_ack(history) && may_have_lost_answer(checker, first, second);
+        let was_late =
+            !checker.commits_on_ack(history) && checker.evidence.has_missed_deadline(first);
         let excuse = why_forgotten(checker, history, first, second).or(first_of([
+            (Excuse::MissedDeadline, was_late),
             (
                 Excuse::LostOutcome,
                 is_unprotected && is_after_fault(checker, history, first, second),
