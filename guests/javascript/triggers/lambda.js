@@ -154,11 +154,12 @@ let constants;
 function createContext(callback) {
   if (!constants) {
     const { functionName, functionVersion, memoryLimit } = host.getContext();
+    const { AWS_REGION: region = "", AWS_ACCOUNT_ID: account = "set-AWS_ACCOUNT_ID" } = process.env;
     constants = {
       functionName,
       functionVersion,
       memoryLimitInMB: String(memoryLimit),
-      invokedFunctionArn: `arn:pumphouse:lambda:${process.env.AWS_REGION ?? ""}::function:${functionName}`,
+      invokedFunctionArn: `arn:pumphouse:lambda:${region}:${account}:function:${functionName}`,
       logGroupName: functionName,
       logStreamName: functionVersion,
       callbackWaitsForEmptyEventLoop: true,

@@ -17,9 +17,13 @@ import time
 import weakref
 from asyncio.constants import SSL_HANDSHAKE_TIMEOUT
 from asyncio.selector_events import BaseSelectorEventLoop
+from collections import deque
 
 from ..platform import exchange, sockets, tcp, threads, tls
 from . import owners
+
+#: How many rounds of the loop a thread's result gets to wake its tasks, before the next result comes.
+MAX_ROUNDS_PER_RESULT = 8
 
 #: The transports of all loops, by the number of their socket.
 _transports = weakref.WeakValueDictionary()
@@ -102,9 +106,19 @@ class EventLoop(BaseSelectorEventLoop):
             is_busy = self._selector.waiting or any(it._callback != self.run_deferred for it in self._ready)
             earlier = len(self._ready)
             threads.run_deferred(0 if is_busy else self.next_due() or math.inf)
-            # Pass the results on in the order in which threads would have finished, as `asyncio.as_completed` expects.
             added = [self._ready.pop() for _ in range(len(self._ready) - earlier)]
-            self._ready.extend(sorted(reversed(added), key=find_end))
+            if added:
+                self._pass_on(deque(sorted(reversed(added), key=find_end)), 0)
+
+    def _pass_on(self, results: deque[asyncio.Handle], rounds: int) -> None:
+        """Passes results on one by one, in the order in which threads would have finished. So a task that waits for the
+        first result, as in `asyncio.wait`, sees only that one. `rounds` limits the wait for the previous one's tasks.
+        """
+        if not self._ready or rounds == 0:
+            self._ready.append(results.popleft())
+            rounds = MAX_ROUNDS_PER_RESULT
+        if results:
+            self.call_soon(self._pass_on, results, rounds - 1, context=results[0].get_context())
 
     def add_signal_handler(self, sig, callback, *args):
         """The only signal that ever arrives is SIGTERM, which life_cycle.py simulates before the instance stops."""

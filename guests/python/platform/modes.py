@@ -1,28 +1,32 @@
-"""Remembers the permissions of files, because WASI has none: `chmod` would do nothing, and `stat` would report 0.
+"""Keeps the permissions of files in the host, because WASI has none.
 
-Programs copy that number, for example into the archives of `zipfile` and `tarfile`. Nothing enforces the permissions,
-as for the user root on Linux. Only the instance sees its files, so they have nobody to keep out.
+`chmod` would do nothing, and `stat` would report 0. Programs copy that number, for example into the archives of
+`zipfile` and `tarfile`.
 """
 
+import errno
 import functools
 import os
 import posix
 import stat
-import tempfile
 from collections.abc import Callable
 from typing import Any
 
-UMASK = 0o022
+from wit_world.imports import file_modes
 
-#: The permissions that a program has chosen, by inode number.
-_modes: dict[int, int] = {}
+from . import exchange
+
+UMASK = 0o022
 
 
 def with_mode(result: os.stat_result) -> os.stat_result:
-    default = (0o777 if stat.S_ISDIR(result.st_mode) else 0o666) & ~UMASK
+    if exchange.is_host_available:
+        mode = file_modes.get_mode(result.st_ino)
+    else:
+        mode = (0o777 if stat.S_ISDIR(result.st_mode) else 0o666) & ~UMASK
     # Some attributes, such as `st_mtime_ns`, aren't items of the tuple.
     _, ((kind, *items), attributes) = result.__reduce__()
-    return os.stat_result((kind | _modes.get(result.st_ino, default), *items), attributes)
+    return os.stat_result((kind | mode, *items), attributes)
 
 
 def find_inode(path: Any, dir_fd: int | None) -> int | None:
@@ -37,7 +41,10 @@ def call_stat(original: Callable, *args: Any, **options: Any) -> os.stat_result:
 
 
 def chmod(path: Any, mode: int, *, dir_fd: int | None = None, follow_symlinks: bool = True) -> None:
-    _modes[posix.stat(path, dir_fd=dir_fd).st_ino] = stat.S_IMODE(mode)
+    inode = posix.stat(path, dir_fd=dir_fd).st_ino
+    # No file that a library creates during the build reaches an instance.
+    if exchange.is_host_available and not file_modes.set_mode(inode, stat.S_IMODE(mode)):
+        raise OSError(errno.EROFS, "a handler can change only the files in /tmp", path)
 
 
 def access(path: Any, mode: int, *, dir_fd: int | None = None, **_options: bool) -> bool:
@@ -60,22 +67,6 @@ def open_descriptor(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | N
 def mkdir(path: Any, mode: int = 0o777, *, dir_fd: int | None = None) -> None:
     posix.mkdir(path, mode, dir_fd=dir_fd)
     chmod(path, mode & ~UMASK, dir_fd=dir_fd)
-
-
-def call_remove(original: Callable, path: Any, *, dir_fd: int | None = None) -> None:
-    inode = find_inode(path, dir_fd)
-    original(path, dir_fd=dir_fd)
-    _modes.pop(inode, None)
-
-
-def rename(src: Any, dst: Any, *, src_dir_fd: int | None = None, dst_dir_fd: int | None = None) -> None:
-    moved, replaced = find_inode(src, src_dir_fd), find_inode(dst, dst_dir_fd)
-    posix.rename(src, dst, src_dir_fd=src_dir_fd, dst_dir_fd=dst_dir_fd)
-    mode = _modes.pop(moved, None)
-    _modes.pop(replaced, None)
-    if mode is not None:
-        # A folder's number changes with its path.
-        chmod(dst, mode, dir_fd=dst_dir_fd)
 
 
 class DirEntry:
@@ -120,9 +111,8 @@ class Entries:
 
 def install() -> None:
     functions = {"access": access, "chmod": chmod, "mkdir": mkdir, "open": open_descriptor, "scandir": Entries}
-    functions |= {"fchmod": lambda fd, mode: chmod(fd, mode), "rename": rename, "replace": rename}
+    functions |= {"fchmod": lambda fd, mode: chmod(fd, mode)}
     functions |= {name: functools.partial(call_stat, getattr(os, name)) for name in ("fstat", "lstat", "stat")}
-    functions |= {name: functools.partial(call_remove, getattr(os, name)) for name in ("remove", "rmdir", "unlink")}
 
     for name, function in functions.items():
         # `staticmethod` keeps the function from getting a `self` if a class stores it as an attribute.
@@ -134,5 +124,3 @@ def install() -> None:
                 supported.add(replacement)
         setattr(os, name, replacement)
     os.DirEntry = DirEntry
-    # This method has kept the native function, so each temporary file would stay in `_modes`.
-    tempfile._TemporaryFileCloser.cleanup.__defaults__ = (False, os.unlink)

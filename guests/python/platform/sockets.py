@@ -13,6 +13,7 @@ import socket
 import sys
 import time
 import weakref
+from types import FrameType
 from typing import NoReturn
 
 from ..engine import LIBRARIES, RUNTIME, STANDARD_LIBRARY, imports
@@ -45,6 +46,8 @@ class Socket:
     context = server_hostname = None
 
     _number = None
+    #: Whether the project's code has connected an HTTP client, and hasn't sent a request yet.
+    _is_probe = False
     # The standard library's `makefile` needs these two names. The first counts the socket's open files.
     _io_refs = 0
     _closed = False
@@ -72,6 +75,7 @@ class Socket:
         self._address = address[:2]
         if is_called_by_http_client():
             self.connection = Connection(address[0], int(address[1]), self.timeout)
+            self._is_probe = is_connected_by_project()
             if self.context:
                 self._start_https()
         else:
@@ -109,7 +113,7 @@ class Socket:
                     self.do_handshake()
         except BaseException:
             # A client that ignores the error must not continue without TLS.
-            self._io_refs = 0
+            self._io_refs, self._is_probe = 0, False
             self.close()
             raise
 
@@ -140,7 +144,7 @@ class Socket:
     def sendall(self, data, flags=0):
         if self.stream:
             return self._call_stream(tcp.WRITE, self.stream.write_all, data, flags=flags)
-        connection = self._connected()
+        connection, self._is_probe = self._connected(), False
         connection.send(bytes(data))
         while not connection.flush():
             if not self._wait(self.timeout):
@@ -200,6 +204,10 @@ class Socket:
         if self._io_refs <= 0 and self.stream:
             self.stream.close()
             self.stream = None
+        if self._is_probe:
+            self._is_probe = False
+            # Not an `OSError`, which the caller would take as proof that the server is down.
+            raise RuntimeError("connect() doesn't test a server, because the host connects later; send a request")
 
     def shutdown(self, how):
         if how != socket.SHUT_RD and self.stream:
@@ -306,9 +314,21 @@ def is_called_by_http_client() -> bool:
     return any(client in module for client in HTTP_CLIENTS)
 
 
+def is_connected_by_project() -> bool:
+    """Whether the project's own code has called an HTTP client's `connect`."""
+    frame = sys._getframe(2)
+    while frame.f_globals is vars(socket) or (frame.f_code.co_name == "connect" and not is_in_project(frame)):
+        frame = frame.f_back
+    return is_in_project(frame) and frame.f_code.co_name != "connect"
+
+
 def is_called_by_project() -> bool:
     """Whether the project's own code has called the function that calls this."""
-    return not sys._getframe(2).f_code.co_filename.startswith((f"{LIBRARIES}/", f"{RUNTIME}/", f"{STANDARD_LIBRARY}/"))
+    return is_in_project(sys._getframe(2))
+
+
+def is_in_project(frame: FrameType) -> bool:
+    return not frame.f_code.co_filename.startswith((f"{LIBRARIES}/", f"{RUNTIME}/", f"{STANDARD_LIBRARY}/"))
 
 
 def getaddrinfo(host, port, family=0, type=0, proto=0, flags=0):

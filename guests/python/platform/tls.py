@@ -2,8 +2,8 @@
 
 Nothing is encrypted here. The host makes all TLS connections, with TLS 1.2 or 1.3, and always verifies the server. A
 setting that asks for something else fails, so that no handler relies on one that has no effect. There are two
-exceptions. We ignore the choice of ciphers, because libraries always set it. And a TCP client may ask for no
-verification, as smtplib does by default; tcp.py explains the failure if the host then doesn't trust the server.
+exceptions. The host may use 1.3 instead of 1.2, and ignores the ciphers that libraries always set. And a TCP client may
+ask for no verification, as smtplib does by default; tcp.py explains the failure if the host doesn't trust the server.
 """
 
 import binascii
@@ -129,6 +129,9 @@ class SSLContext:
     def check_supported(self):
         if self.minimum_version in (TLSVersion.TLSv1_3, TLSVersion.MAXIMUM_SUPPORTED) or self.options & OP_NO_TLSv1_2:
             raise SSLError("a handler can't require TLS 1.3; the host also accepts 1.2")
+        is_old = self.maximum_version != TLSVersion.MAXIMUM_SUPPORTED and self.maximum_version < TLSVersion.TLSv1_2
+        if is_old or self.protocol in (PROTOCOL_TLSv1, PROTOCOL_TLSv1_1):
+            raise SSLError("a handler can't use TLS before 1.2")
         if self.verify_flags & VerifyFlags.VERIFY_CRL_CHECK_LEAF.value:
             raise SSLError("a handler can't check lists of revoked certificates")
 

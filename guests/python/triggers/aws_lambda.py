@@ -28,8 +28,8 @@ class LambdaContext:
         self.function_version = self.log_stream_name = context.function_version
         self.memory_limit_in_mb = str(context.memory_limit)
 
-        region = os.environ.get("AWS_REGION", "")
-        self.invoked_function_arn = f"arn:pumphouse:lambda:{region}::function:{context.function_name}"
+        region, account = os.environ.get("AWS_REGION", ""), os.environ.get("AWS_ACCOUNT_ID", "set-AWS_ACCOUNT_ID")
+        self.invoked_function_arn = f"arn:pumphouse:lambda:{region}:{account}:function:{context.function_name}"
 
     def get_remaining_time_in_millis(self) -> int:
         return lambda_.get_context().remaining_milliseconds

@@ -20,6 +20,8 @@ import (
 // WASI, so a goroutine whose server is always ready would otherwise never block, and no timer could fire.
 const operationsPerYield = 16
 
+var errOnlyAsked = errors.New("the host makes the connections for HTTP, so a Transport's dialer can't use them")
+
 // fakeNetFD is a TCP connection. Despite the "fake", it is a real one: the rest of Go's package net expects this name.
 type fakeNetFD struct {
 	unsupportedOperations
@@ -70,8 +72,13 @@ func socket(ctx context.Context, network string, family, sotype, _ int, _ bool, 
 		return nil, &AddrError{Err: "invalid port", Addr: server.String()}
 	}
 
-	connected, err := connectThroughHost(ctx, server)
-	if err != nil {
+	connected := &fakeNetFD{
+		input:  direction{deadline: makePipeDeadline()},
+		output: direction{deadline: makePipeDeadline()},
+	}
+	if isCalledBy("net/http.(*Transport).wasiAskDialer") {
+		connected.readErr, connected.writeErr = errOnlyAsked, errOnlyAsked
+	} else if err := connected.connect(ctx, server); err != nil {
 		return nil, err
 	}
 	fd := &netFD{family: family, sotype: sotype, net: network, isConnected: true, fakeNetFD: connected}
@@ -80,7 +87,7 @@ func socket(ctx context.Context, network string, family, sotype, _ int, _ bool, 
 	return fd, nil
 }
 
-func connectThroughHost(ctx context.Context, server *TCPAddr) (*fakeNetFD, error) {
+func (fd *fakeNetFD) connect(ctx context.Context, server *TCPAddr) error {
 	name := hostOfIP(server.IP)
 	if name == "" {
 		name = "localhost"
@@ -89,33 +96,29 @@ func connectThroughHost(ctx context.Context, server *TCPAddr) (*fakeNetFD, error
 	// Google's gRPC clients dial as soon as they are created. The host's error would suggest a TCP grant, but their
 	// calls fail even with that grant. So we give the right advice here.
 	if stringslite.HasSuffix(name, ".googleapis.com") && isCalledBy("google.golang.org/grpc") {
-		return nil, errors.New("handlers can't call Google over gRPC; use the client's NewRESTClient")
+		return errors.New("handlers can't call Google over gRPC; use the client's NewRESTClient")
 	}
 
 	connection := host.Connect(name, uint16(server.Port))
-	fd := &fakeNetFD{
-		input:      direction{deadline: makePipeDeadline(), pollable: connection.Readable},
-		output:     direction{deadline: makePipeDeadline(), pollable: connection.Writable},
-		connection: connection,
-	}
+	fd.connection, fd.input.pollable, fd.output.pollable = connection, connection.Readable, connection.Writable
 	fd.dialogue.NoteOutput()
 	err := fd.retry(connection.Writable, ctx.Done(), connection.IsEstablished)
 	if err == nil {
 		registerConnection(fd)
-		return fd, nil
+		return nil
 	}
 
 	fd.Close()
 	failure, isFailure := err.(*host.Failure)
 	switch {
 	case !isFailure:
-		return nil, mapErr(ctx.Err())
+		return mapErr(ctx.Err())
 	case failure.Kind == host.DNS:
-		return nil, &DNSError{Err: failure.Message, Name: name}
+		return &DNSError{Err: failure.Message, Name: name}
 	case failure.Kind == host.Denied:
 		failure.Message = findAdvice() + failure.Message
 	}
-	return nil, failure
+	return failure
 }
 
 // retry calls attempt, with the mutex held, until it is done or fails. Between attempts, it waits for the pollable.

@@ -35,7 +35,7 @@ func Chmod(path string, mode uint32) error {
 	if err := Stat(path, &stat); err != nil {
 		return err
 	}
-	return changeMode(stat.Ino, mode)
+	return WASISetMode(stat.Ino, mode)
 }
 
 func Fchmod(fd int, mode uint32) error {
@@ -43,10 +43,11 @@ func Fchmod(fd int, mode uint32) error {
 	if err := Fstat(fd, &stat); err != nil {
 		return err
 	}
-	return changeMode(stat.Ino, mode)
+	return WASISetMode(stat.Ino, mode)
 }
 
-func changeMode(inode uint64, mode uint32) error {
+// WASISetMode changes a file's permission bits.
+func WASISetMode(inode uint64, mode uint32) error {
 	if setMode(inode, mode) == 0 {
 		return EROFS
 	}

@@ -2,7 +2,7 @@
 // request through the Pumphouse host (see ../web/http/exchange.js).
 import EventEmitter from "events";
 
-import { runTasks } from "../../engine/event-loop.js";
+import { requests, runTasks } from "../../engine/event-loop.js";
 import { scope } from "../../engine/promise.js";
 import { setTimeout } from "../../engine/timers.js";
 import { Exchange } from "../web/http/exchange.js";
@@ -11,6 +11,7 @@ import { STATUS_CODES } from "../web/http/status.js";
 import { Upload } from "../web/http/upload.js";
 import { asBuffer } from "./buffer.js";
 import { abortError } from "./events.js";
+import { takeTurn } from "./http-turns.js";
 import Stream from "./stream.js";
 
 /**
@@ -162,6 +163,7 @@ export class ClientRequest extends Stream {
   /** Whether anything listened for the event "response". */
   #hasListener = false;
   #onClose;
+  #endTurn;
   #isSent = false;
   #onSent = [];
 
@@ -343,6 +345,7 @@ export class ClientRequest extends Stream {
         },
         onEnd: () => {
           this.#timeout?.close();
+          this.#endTurn?.();
           this.res.complete = true;
           this.res.push(null);
         },
@@ -352,7 +355,13 @@ export class ClientRequest extends Stream {
     );
     // Most clients write their body before the next tick. The host then gets the request and its body together, which
     // is cheaper than streaming.
-    process.nextTick(() => this.#exchange.start());
+    process.nextTick(() => {
+      if (this.destroyed) return;
+      // The request counts as under way while it waits, so that it is cut off if the call ends first.
+      requests.add(this.#exchange);
+      this.#endTurn = takeTurn(this.agent, this.#authority, () => this.#exchange.start());
+      if (this.destroyed) this.#endTurn?.();
+    });
   }
 
   #receive(statusCode, headers) {
@@ -392,6 +401,7 @@ export class ClientRequest extends Stream {
     if (this.destroyed) return;
     this.destroyed = true;
     this.#exchange?.close();
+    this.#endTurn?.();
     this.#timeout?.close();
     this.#onClose?.();
     process.nextTick(() => this.emit("close"));

@@ -140,20 +140,6 @@ def project_files():
     assert not os.access("settings.json", os.W_OK) and not os.access("settings.json", os.X_OK)
 
 
-def file_modes():
-    import tempfile
-
-    from pumphouse_runtime.platform import modes
-
-    before = dict(modes._modes)
-    with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryFile(), tempfile.NamedTemporaryFile():
-        for _ in range(2):
-            descriptor, path = tempfile.mkstemp(dir=folder)
-            os.close(descriptor)
-            os.replace(path, f"{folder}/report")
-    assert modes._modes == before
-
-
 def unknown_answers():
     """The sandbox doesn't know these answers, and must not invent them."""
     import socket

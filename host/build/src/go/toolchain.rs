@@ -18,7 +18,7 @@ use crate::tool;
 /// Edits to Go's standard library that our files in `guests/go/platform` rely on. Each has the
 /// file, the text to find, and its replacement. The first patches add the field `owner`, which
 /// records which message a goroutine or a timer works for. Renaming a function to `_` removes it.
-const PATCHES: [(&str, &str, &str); 17] = [
+const PATCHES: [(&str, &str, &str); 19] = [
     ("runtime/runtime2.go", "\tparentGoid ", "\towner uint64\n\tparentGoid "),
     ("runtime/proc.go", "newg.parentGoid = ", "newg.owner = callergp.owner; newg.parentGoid = "),
     ("runtime/time.go", "\tisFake bool ", "\towner uint64\n\tisFake bool "),
@@ -33,6 +33,8 @@ const PATCHES: [(&str, &str, &str); 17] = [
     ("syscall/fs_wasip1.go", "func Fchmod(", "func _("),
     ("syscall/fs_wasip1.go", "func setDefaultMode(", "func _("),
     ("syscall/syscall_wasip1.go", "func Umask(", "func _("),
+    ("internal/syscall/unix/at_wasip1.go", "func Mkdirat(", "func mkdiratWithoutMode("),
+    ("internal/syscall/unix/at_wasip1.go", "func Fchmodat(", "func _("),
     ("os/stat_wasip1.go", "fs.mode |= 0700", "fs.mode |= permissions(&fs.sys)"),
     ("os/stat_wasip1.go", "fs.mode |= 0600", "fs.mode |= permissions(&fs.sys)"),
     ("crypto/x509/root.go", "= loadSystemRoots()", "= loadHostRoots()"),

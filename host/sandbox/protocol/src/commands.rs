@@ -113,6 +113,8 @@ pub struct IdentityData {
     /// sender who can make the handler fetch a URL could get the keys. `None` if the handler has no
     /// role.
     pub aws_token: Option<String>,
+    /// The number of the role's account.
+    pub aws_account: Option<String>,
     /// The role's recent keys. The current ones come first, and the others are only for redacting.
     pub aws_keys: Vec<AwsKeys>,
     /// The service account's email address.

@@ -86,6 +86,21 @@ async fn a_handler_gets_its_keys_without_a_rule_and_they_are_masked() {
 }
 
 #[tokio::test]
+async fn the_account_is_the_roles_unless_the_handler_has_its_own_keys() {
+    let server = echo_server().await;
+    let sandbox = sandbox(Some(Arc::new(TestSts::default())));
+
+    for (setting, is_set) in [("OTHER", true), ("AWS_ACCESS_KEY_ID", false)] {
+        let mut spec = with_role("role-account", grant(vec![rule("127.0.0.1", server.port())]));
+        spec.grants.config = Some([(setting.into(), "value".into())].into());
+        let handler = sandbox.load(spec).await.unwrap();
+
+        let answer = run(&handler, &echo(server, &["$AWS_ACCOUNT_ID"])).await;
+        assert_eq!(answer.contains("x=123456789012"), is_set, "{setting}: {answer}");
+    }
+}
+
+#[tokio::test]
 async fn the_region_is_the_hosts_unless_the_handler_sets_one() {
     let server = echo_server().await;
     let sandbox = sandbox(Some(Arc::new(TestSts::default())));

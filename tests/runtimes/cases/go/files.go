@@ -18,6 +18,7 @@ func init() {
 		"renamesFinishedFile": renamesFinishedFile,
 		"compressesWithGzip":  compressesWithGzip,
 		"packsZipArchive":     packsZipArchive,
+		"keepsModesInRoot":    keepsModesInRoot,
 	})
 }
 
@@ -68,4 +69,15 @@ func packsZipArchive(Message) any {
 
 	archive := must(zip.NewReader(bytes.NewReader(buffer.Bytes()), int64(buffer.Len())))
 	return string(must(fs.ReadFile(archive, "reports/märz.csv")))
+}
+
+func keepsModesInRoot(Message) any {
+	folder := must(os.MkdirTemp("", "keys"))
+	defer os.RemoveAll(folder)
+
+	root := must(os.OpenRoot(folder))
+	check(root.Mkdir("private", 0o700))
+	check(root.WriteFile("private/key", nil, 0o600))
+	check(root.Chmod("private/key", 0o400))
+	return []string{must(root.Stat("private")).Mode().String(), must(root.Stat("private/key")).Mode().String()}
 }

@@ -2,6 +2,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -24,6 +25,8 @@ func init() {
 		"timesOutSlowRequest":        timesOutSlowRequest,
 		"keepsRequestedGzipPacked":   keepsRequestedGzipPacked,
 		"usesTransportWithDialer":    usesTransportWithDialer,
+		"refusesServerInDialer":      refusesServerInDialer,
+		"choosesServerInDialer":      choosesServerInDialer,
 		"sendsBodiesOfManySizes":     sendsBodiesOfManySizes,
 		"keepsConcurrentBodiesApart": keepsConcurrentBodiesApart,
 	})
@@ -86,6 +89,29 @@ func usesTransportWithDialer(Message) any {
 		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12},
 	}}
 	return readBody(must(client.Get(serverURL("/echo"))))
+}
+
+func getWithDialer(dial func(context.Context, string, string) (net.Conn, error)) (*http.Response, error) {
+	client := http.Client{Transport: &http.Transport{DialContext: dial}}
+	return client.Get(serverURL("/echo"))
+}
+
+func refusesServerInDialer(Message) any {
+	forbidden := errors.New("not on the list")
+	_, err := getWithDialer(func(context.Context, string, string) (net.Conn, error) { return nil, forbidden })
+	return errors.Is(err, forbidden)
+}
+
+func choosesServerInDialer(Message) any {
+	return readBody(must(getWithDialer(func(context.Context, string, string) (net.Conn, error) {
+		client, server := net.Pipe()
+		go func() {
+			if _, err := http.ReadRequest(bufio.NewReader(server)); err == nil {
+				must(io.WriteString(server, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nlocal"))
+			}
+		}()
+		return client, nil
+	})))
 }
 
 // A handler streams the bodies above 64 KiB.

@@ -28,6 +28,10 @@ func (t *Transport) wasiRequest(req *Request) (*wasi.Request, error) {
 		return nil, errors.New("net/http: handlers can't use " + feature)
 	}
 
+	if err := t.wasiAskDialer(req.Context(), req.URL); err != nil {
+		return nil, err
+	}
+
 	authority, err := httpguts.PunycodeHostPort(req.URL.Host)
 	if err != nil {
 		return nil, err

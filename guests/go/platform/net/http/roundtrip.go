@@ -18,7 +18,7 @@ import (
 // answer all requests for those names, whichever Transport sends them.
 var WASILocalServers = map[string]RoundTripper{}
 
-// RoundTrip passes the request to the Pumphouse host, which makes the connection. So the Transport's dialer isn't used.
+// RoundTrip passes the request to the Pumphouse host, which makes the connection.
 func (t *Transport) RoundTrip(req *Request) (*Response, error) {
 	if req.URL != nil && WASILocalServers[req.URL.Host] != nil {
 		return WASILocalServers[req.URL.Host].RoundTrip(req)

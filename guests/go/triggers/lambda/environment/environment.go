@@ -21,7 +21,11 @@ func init() {
 	context := getContext()
 	name, version := context.name.String(), context.version.String()
 	region, _ := syscall.Getenv("AWS_REGION")
-	FunctionARN = "arn:pumphouse:lambda:" + region + "::function:" + name
+	account, isSet := syscall.Getenv("AWS_ACCOUNT_ID")
+	if !isSet {
+		account = "set-AWS_ACCOUNT_ID"
+	}
+	FunctionARN = "arn:pumphouse:lambda:" + region + ":" + account + ":function:" + name
 
 	setDefault("AWS_LAMBDA_FUNCTION_NAME", name)
 	setDefault("AWS_LAMBDA_FUNCTION_VERSION", version)

@@ -45,6 +45,7 @@ impl Identity {
 
         let data = watch::Sender::new(IdentityData {
             aws_token: role.is_some().then(|| format!("{:032x}", rand::random::<u128>())),
+            aws_account: role.as_ref().and_then(|role| role.arn.split(':').nth(4)).map(Into::into),
             google_account: account.clone(),
             ..IdentityData::default()
         });

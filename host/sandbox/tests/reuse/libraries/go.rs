@@ -57,7 +57,7 @@ probes! {
     a_large_read_of_random_bytes_is_filled: "random" => "has a gap: false";
     time_zones_need_no_import: "zone" => "09:00";
     a_function_gets_its_context_and_deadline: "context" =>
-        "probes-go 32 arn:pumphouse:lambda:::function:probes-go 36 true";
+        "probes-go 32 arn:pumphouse:lambda::set-AWS_ACCOUNT_ID:function:probes-go 36 true";
     a_response_that_fails_halfway_is_an_error: "stream" => "the stream failed";
     a_socket_reads_and_writes_concurrently: "tcp-duplex" => "40 EOF";
     deadlines_and_closing_interrupt_a_socket: "tcp-interrupt" => "true hello true true";

@@ -42,7 +42,6 @@ checks! {
     large_holes_in_the_snapshot_are_split: "large_holes",
     a_library_does_not_keep_the_time_of_the_build: "clock",
     a_library_sees_a_file_of_the_project_that_it_reads_at_import: "project_files",
-    the_modes_of_removed_files_are_forgotten: "file_modes",
     what_the_sandbox_does_not_know_fails_with_advice: "unknown_answers",
     a_function_for_lambda_must_return_json: "lambda_results",
     both_kinds_of_cloud_run_function_get_their_event: "cloud_run_functions",

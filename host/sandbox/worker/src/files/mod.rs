@@ -11,6 +11,7 @@ mod temporary;
 mod tree;
 
 use std::sync::Arc;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use pumphouse_protocol::bundle::TEMPORARY;
 use wasmtime_wasi::p2::bindings::filesystem::types::ErrorCode;
@@ -26,6 +27,10 @@ pub(crate) use tree::{Entry, resolve};
 /// The modes that entries start with, as under the usual umask of 022.
 const FILE_MODE: u32 = 0o644;
 const FOLDER_MODE: u32 = 0o755;
+
+/// The time of the bundle's files and folders: the start of 2000. It isn't 1970, because a handler
+/// may put them into a zip file, which can't store times before 1980.
+const BUNDLE_TIME: Duration = Duration::from_secs(946_684_800);
 
 /// All files of one instance.
 #[derive(Debug)]
@@ -70,6 +75,26 @@ impl FileSystem {
     /// Returns false unless the inode is inside the temporary folder.
     pub(crate) fn set_mode(&mut self, inode: u64, mode: u32) -> bool {
         self.temporary.modes.get_mut(&inode).map(|stored| *stored = mode & 0o7777).is_some()
+    }
+
+    /// When a file's content, or a folder's list of entries, last changed.
+    pub(crate) fn modified(&self, entry: &Entry) -> SystemTime {
+        let time = match entry {
+            Entry::Folder(inode) => self.temporary.folder_times.get(inode).copied(),
+            Entry::File(File::Temporary(file)) => Some(file.modified()),
+            Entry::File(File::Bundled(_)) => None,
+        };
+        time.unwrap_or(UNIX_EPOCH + BUNDLE_TIME)
+    }
+
+    pub(crate) fn set_modified(&mut self, entry: &Entry, time: SystemTime) -> Result<()> {
+        match entry {
+            Entry::File(file) => file.writable()?.set_modified(time),
+            Entry::Folder(inode) => {
+                *self.temporary.folder_times.get_mut(inode).ok_or(ErrorCode::ReadOnly)? = time;
+            }
+        }
+        Ok(())
     }
 
     /// Whether the temporary folder will soon refuse more files.

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use pumphouse_protocol::bundle::MAX_PATH_BYTES;
 
 use super::content::{PAGE_BYTES, TemporaryFile};
-use super::tree::{self, Entry, FIRST_TEMPORARY_INODE, Tree};
+use super::tree::{self, Entry, FIRST_TEMPORARY_INODE, TMP_INODE, Tree};
 use super::{ErrorCode, FILE_MODE, FOLDER_MODE, File, Result};
 use crate::memory::InstanceMemory;
 
@@ -25,6 +26,8 @@ pub(crate) struct TemporaryFolder {
     memory: Arc<InstanceMemory>,
     /// The mode of each entry in `tree`, by its inode number.
     pub(super) modes: BTreeMap<u64, u32>,
+    /// When each folder's list of entries last changed, by its inode number.
+    pub(super) folder_times: BTreeMap<u64, SystemTime>,
     next_inode: u64,
 }
 
@@ -34,6 +37,7 @@ impl TemporaryFolder {
             tree: Tree::new(),
             memory,
             modes: BTreeMap::new(),
+            folder_times: BTreeMap::from([(TMP_INODE, SystemTime::now())]),
             next_inode: FIRST_TEMPORARY_INODE,
         }
     }
@@ -44,7 +48,10 @@ impl TemporaryFolder {
     }
 
     pub(crate) fn create_folder(&mut self, path: &str) -> Result<()> {
-        self.create(path, Entry::Folder(self.next_inode), FOLDER_MODE)
+        let inode = self.next_inode;
+        self.create(path, Entry::Folder(inode), FOLDER_MODE)?;
+        self.folder_times.insert(inode, SystemTime::now());
+        Ok(())
     }
 
     pub(crate) fn create_file(&mut self, path: &str) -> Result<File> {
@@ -61,6 +68,12 @@ impl TemporaryFolder {
         self.tree.insert(path, entry).inspect_err(|_| self.memory.release(ENTRY_BYTES))?;
         self.modes.insert(self.next_inode, mode);
         self.next_inode += 1;
+        self.touch_folder_of(path)
+    }
+
+    fn touch_folder_of(&mut self, path: &str) -> Result<()> {
+        let folder = self.tree.get(tree::split(path).0)?;
+        self.folder_times.insert(folder.inode(), SystemTime::now());
         Ok(())
     }
 
@@ -79,9 +92,11 @@ impl TemporaryFolder {
     }
 
     fn remove(&mut self, path: &str) -> Result<()> {
-        self.modes.remove(&self.tree.remove(path)?.inode());
+        let inode = self.tree.remove(path)?.inode();
+        self.modes.remove(&inode);
+        self.folder_times.remove(&inode);
         self.memory.release(ENTRY_BYTES);
-        Ok(())
+        self.touch_folder_of(path)
     }
 
     /// Moves a file or folder. Replaces a file or an empty folder at the destination. Changes
@@ -112,7 +127,8 @@ impl TemporaryFolder {
         for (path, entry) in moved {
             self.tree.insert(&path.replacen(from, to, 1), entry)?;
         }
-        Ok(())
+        self.touch_folder_of(from)?;
+        self.touch_folder_of(to)
     }
 }
 

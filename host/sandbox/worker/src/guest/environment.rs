@@ -24,6 +24,12 @@ pub(crate) fn variables<'a>(
             }
         }
     }
+    // An SDK would pair this variable with the handler's own keys, which may be another account's.
+    if let Some(account) = identity.and_then(|identity| identity.aws_account.as_ref())
+        && !by_name.contains_key("AWS_ACCESS_KEY_ID")
+    {
+        by_name.entry("AWS_ACCOUNT_ID").or_insert(account);
+    }
     if let Some(account) = identity.and_then(|identity| identity.google.as_ref()) {
         // If this variable is missing, Google's library for Go first tests whether there is a
         // metadata server. That request lacks the header that the server requires. With the

@@ -30,6 +30,7 @@ pub(crate) trait TokenSource: Send + Sync {
 /// The part of a handler's identity that the calls of one version use.
 pub(crate) struct Identity {
     pub(super) aws: Option<Arc<AwsEndpoint>>,
+    pub(super) aws_account: Option<String>,
     pub(super) google: Option<Arc<ServiceAccount>>,
     /// Masks the current and the previous credentials in logs. It is rebuilt whenever new ones
     /// arrive.
@@ -61,7 +62,8 @@ impl Identity {
             })
         });
 
-        let identity = Self { aws, google, redactor, credentials, aws_region: OnceLock::new() };
+        let (aws_account, aws_region) = (data.aws_account.clone(), OnceLock::new());
+        let identity = Self { aws, aws_account, google, redactor, credentials, aws_region };
         identity.set(data);
         identity
     }

@@ -198,3 +198,15 @@ export async function nodeClientReportsFailures() {
     brokenBody: await errorCodeOf(async () => text(await send("/broken", {}))),
   };
 }
+
+export async function limitsSocketsOfAgent({ effects }) {
+  const agent = new http.Agent({ maxSockets: 1 });
+  const answered = [];
+  const post = (delay) =>
+    new Promise((resolve) => http.request(`${effects}?delay=${delay}`, { agent, method: "POST" }, resolve).end())
+      .then(text)
+      .then(() => answered.push(delay));
+
+  await Promise.all([300, 150, 0].map(post));
+  return answered;
+}

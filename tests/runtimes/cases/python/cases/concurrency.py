@@ -190,3 +190,9 @@ def stops_waiting_after_first_error(message):
 
 async def awaits_fast_thread_first(message):
     return [await it for it in asyncio.as_completed([asyncio.to_thread(_sleep, it) for it in (1, 0.5, 0.01)])]
+
+
+async def takes_only_first_thread(message):
+    tasks = [asyncio.create_task(asyncio.to_thread(_sleep, it)) for it in (1, 0.01, 0.5)]
+    done, pending = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+    return [it.result() for it in done], sorted(await asyncio.gather(*pending))

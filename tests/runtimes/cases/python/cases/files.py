@@ -3,10 +3,12 @@
 import csv
 import io
 import mimetypes
+import os
 import pickle
 import shutil
 import struct
 import tempfile
+import time
 from datetime import date
 from decimal import Decimal
 from pathlib import Path
@@ -134,3 +136,14 @@ def archives_readable_files(message):
         archive.add(folder, "reports")
         # The other bits depend on the machine's umask.
         return [(entry.name, oct(entry.mode & 0o700), entry.mtime > 0) for entry in archive]
+
+
+def finds_stale_folders(message):
+    with tempfile.TemporaryDirectory() as name:
+        new, stale, used = folders = [Path(name, it) for it in ("new", "stale", "used")]
+        for folder in folders:
+            folder.mkdir()
+        for folder in (stale, used):
+            os.utime(folder, (0, time.time() - 7200))
+        (used / "report.csv").touch()
+        return [time.time() - folder.stat().st_mtime > 3600 for folder in (new, stale, used)]

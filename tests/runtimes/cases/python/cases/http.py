@@ -1,6 +1,7 @@
 """Requests with the standard library."""
 
 import os
+from contextlib import closing
 from hashlib import sha256
 from http.client import HTTPConnection
 from urllib.parse import urlsplit
@@ -35,3 +36,20 @@ def writes_all_requests_before_reading(message):
     for connection in connections:
         connection.request("GET", "/three")
     return [connection.getresponse().read() for connection in connections]
+
+
+def connects_before_its_request(message):
+    connection = _connect()
+    connection.connect()
+    connection.request("GET", "/empty")
+    with closing(connection):
+        return connection.getresponse().status
+
+
+def tests_server_by_connecting(message):
+    with closing(_connect()) as connection:
+        try:
+            connection.connect()
+        except OSError:
+            return "down"
+        return "up"

@@ -12,7 +12,7 @@ use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, FsResult};
 
 use super::streams::{Reader, Writer};
 use super::{Listing, Opened, cast, descriptor_type, identity, stat};
-use crate::files::{self, Entry};
+use crate::files::{self, Entry, FileSystem};
 use crate::guest::Guest;
 
 type Handle = Resource<Descriptor>;
@@ -61,25 +61,17 @@ impl Guest {
     }
 }
 
-/// Sets the time of the last change. Only a temporary file remembers it. A temporary folder ignores
-/// it, and everything else is read-only.
-fn set_modified(path: &str, entry: &Entry, time: NewTimestamp) -> files::Result<()> {
-    let file = match entry {
-        Entry::File(file) => file.writable()?,
-        Entry::Folder(_) if files::is_temporary(path) => return Ok(()),
-        Entry::Folder(_) => return Err(ErrorCode::ReadOnly),
-    };
-
-    match time {
-        NewTimestamp::NoChange => {}
-        NewTimestamp::Now => file.set_modified(SystemTime::now()),
+fn set_modified(files: &mut FileSystem, entry: &Entry, time: NewTimestamp) -> files::Result<()> {
+    let time = match time {
+        NewTimestamp::NoChange => files.modified(entry),
+        NewTimestamp::Now => SystemTime::now(),
         NewTimestamp::Timestamp(time) => {
             let seconds = u32::try_from(time.seconds).map_err(|_| ErrorCode::Overflow)?;
             let nanos = Duration::from_nanos(time.nanoseconds.into());
-            file.set_modified(UNIX_EPOCH + Duration::from_secs(seconds.into()) + nanos);
+            UNIX_EPOCH + Duration::from_secs(seconds.into()) + nanos
         }
-    }
-    Ok(())
+    };
+    files.set_modified(entry, time)
 }
 
 impl HostDescriptor for Guest {
@@ -186,7 +178,8 @@ impl HostDescriptor for Guest {
     }
 
     async fn stat(&mut self, descriptor: Handle) -> FsResult<DescriptorStat> {
-        Ok(stat(&self.opened(&descriptor)?.entry))
+        let entry = self.opened(&descriptor)?.entry.clone();
+        Ok(stat(self.files(), &entry))
     }
 
     async fn stat_at(
@@ -196,7 +189,8 @@ impl HostDescriptor for Guest {
         path: String,
     ) -> FsResult<DescriptorStat> {
         let path = self.path_at(&folder, &path)?;
-        Ok(stat(self.files().get(&path)?))
+        let files = self.files();
+        Ok(stat(files, files.get(&path)?))
     }
 
     async fn metadata_hash(&mut self, descriptor: Handle) -> FsResult<MetadataHashValue> {
@@ -225,8 +219,8 @@ impl HostDescriptor for Guest {
         _accessed: NewTimestamp,
         modified: NewTimestamp,
     ) -> FsResult<()> {
-        let Opened { path, entry, .. } = self.opened(&descriptor)?;
-        Ok(set_modified(path, entry, modified)?)
+        let entry = self.opened(&descriptor)?.entry.clone();
+        Ok(set_modified(self.files(), &entry, modified)?)
     }
 
     async fn set_times_at(
@@ -238,7 +232,8 @@ impl HostDescriptor for Guest {
         modified: NewTimestamp,
     ) -> FsResult<()> {
         let path = self.path_at(&folder, &path)?;
-        Ok(set_modified(&path, self.files().get(&path)?, modified)?)
+        let entry = self.files().get(&path)?.clone();
+        Ok(set_modified(self.files(), &entry, modified)?)
     }
 
     // There is no disk to wait for.

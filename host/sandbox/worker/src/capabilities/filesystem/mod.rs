@@ -7,7 +7,7 @@
 mod descriptor;
 mod streams;
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use pumphouse_protocol::common::truncate_to_millis;
 use wasmtime::component::{HasSelf, Linker, Resource};
@@ -22,10 +22,6 @@ use wasmtime_wasi::p2::{FsError, FsResult};
 use super::{Capability, Versions};
 use crate::files::{self, Entry, File, FileSystem};
 use crate::guest::Guest;
-
-/// The time of folders and bundled files: the start of 2000. It isn't 1970, because a handler may
-/// put them into a zip file, which can't store times before 1980.
-const FIXED_TIME: Duration = Duration::from_secs(946_684_800);
 
 pub(super) const CAPABILITY: Capability =
     Capability { names: &["wasi:filesystem"], versions: Versions::Wasi, grant: None, link };
@@ -140,14 +136,12 @@ fn descriptor_type(entry: &Entry) -> DescriptorType {
     }
 }
 
-fn stat(entry: &Entry) -> DescriptorStat {
-    let (size, modified) = match entry {
-        Entry::Folder(_) => (0, FIXED_TIME),
-        Entry::File(file @ File::Bundled(_)) => (file.size(), FIXED_TIME),
-        Entry::File(File::Temporary(file)) => {
-            (file.size(), file.modified().duration_since(UNIX_EPOCH).unwrap_or_default())
-        }
+fn stat(files: &FileSystem, entry: &Entry) -> DescriptorStat {
+    let size = match entry {
+        Entry::Folder(_) => 0,
+        Entry::File(file) => file.size(),
     };
+    let modified = files.modified(entry).duration_since(UNIX_EPOCH).unwrap_or_default();
 
     // The guest's clocks have whole milliseconds, so that it can't time the processor's caches. A
     // file's time must not give it a finer clock.
