@@ -42,9 +42,7 @@ def values(db):
     with db.transaction(force_rollback=True):
         db.execute("SET LOCAL TIME ZONE 'Asia/Tokyo'")
         assert db.execute("SELECT %s", [NEW_YEAR]).fetchone()[0].hour == 9
-
-        db.execute("SELECT set_config('standard_conforming_strings', 'off', true)")
-        assert db.execute(sql.SQL("SELECT {}, {}").format("\\'; --", b"AB")).fetchone() == ("\\'; --", b"AB")
+    assert db.execute(sql.SQL("SELECT {}, {}").format("\\'; --", b"AB")).fetchone() == ("\\'; --", b"AB")
 
 
 def cursors(db):
@@ -68,6 +66,9 @@ def transactions(db):
 
 
 def refusals(db):
+    # The host would then find other statements in a script than the server.
+    with raises(psycopg.NotSupportedError, "remove that setting"), db.transaction():
+        db.execute("SELECT set_config('standard_conforming_strings', 'off', true)")
     with raises(psycopg.NotSupportedError, "binary=True"):
         db.execute("SELECT 1", binary=True)
     with raises(psycopg.NotSupportedError, "pipeline"):
