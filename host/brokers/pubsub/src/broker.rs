@@ -39,6 +39,7 @@ impl Broker for PubsubBroker {
             ordering_advice: "set `source.pubsub.ordered = true`",
             counting_advice: "a Pub/Sub subscription without a dead-letter policy reports no delivery count; set `native`, or use `retry.window`",
             reports_retention: true,
+            meters_checks: true,
             // A pull may return nothing although messages wait, so one empty receive doesn't prove
             // that the subscription is empty.
             max_silence: Duration::from_secs(10),

@@ -5,24 +5,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use google_cloud_auth::credentials::Credentials;
-use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::GetSubscriptionRequest;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::publisher_client::PublisherClient;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::subscriber_client::SubscriberClient;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::proxy::matcher::Matcher;
-use parking_lot::Mutex;
-use pumphouse_broker_common::ErrorKind;
 use pumphouse_broker_common::environment::{InvalidVariable, check_variables, variable};
 use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::{Clock, TextError};
 use tokio::sync::OnceCell;
-use tokio::time::Instant;
 use tonic::metadata::MetadataValue;
 use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
 
-use crate::calls::{CallError, call_grpc};
+use crate::calls::CallError;
 use crate::provision::AdminClients;
+use crate::receivers::Receivers;
 use crate::{ProvisionError, PubsubSettings, Timeouts, credentials, project};
 
 const DEFAULT_ENDPOINT: &str = "https://pubsub.googleapis.com";
@@ -39,11 +36,11 @@ const PING_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long an idle stream's connection may go without data from the server. By default, a gRPC
 /// server treats repeated pings as abuse: it closes the connection at the fourth ping since it last
-/// sent data. So after this time, a stream calls `probe`, whose response resets that count.
+/// sent data. So after this time, a stream makes a probe, whose response resets that count.
 pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(20);
 
 /// A pull can return several messages of up to 10 MB, and tonic's default limit is 4 MiB.
-const MAX_RESPONSE_BYTES: usize = 64 << 20;
+pub(crate) const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
 /// Why the connection could not be set up.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -66,13 +63,11 @@ pub enum PubsubError {
 
 /// The connection to Pub/Sub. Clones share it.
 ///
-/// It has three gRPC channels: one for receiving, one for publishing, and one for acks and
-/// releases. So receives and publishes never delay an ack or a release.
+/// It has separate gRPC channels for receiving, for publishing, and for acks and releases. So
+/// receives and publishes never delay an ack or a release.
 #[derive(Clone)]
 pub struct Pubsub {
-    receive_channel: Channel,
-    /// When `receive_channel` last got pushed messages, or last sent a probe because it was idle.
-    pub(crate) last_activity: Arc<Mutex<Instant>>,
+    pub(crate) receivers: Arc<Receivers>,
     pub(crate) channel: Channel,
     publish_channel: Channel,
     /// Google's REST clients, shared by the startup checks of all subscriptions.
@@ -114,8 +109,7 @@ impl Pubsub {
         install_crypto_provider();
         let endpoint = resolve_endpoint(&settings);
         let is_emulator = endpoint.starts_with("http://");
-        let receive_channel = open_channel(&endpoint, &settings.timeouts)?;
-        let channel = open_channel(&endpoint, &settings.timeouts)?;
+        let connector = Connector::new(&endpoint, &settings.timeouts)?;
         let credentials = if is_emulator {
             credentials::anonymous()
         } else {
@@ -126,10 +120,9 @@ impl Pubsub {
         let project = project::find(&settings, is_emulator).await;
         let PubsubSettings { timeouts, resource_manager, .. } = settings;
         Ok(Self {
-            receive_channel,
-            last_activity: Arc::new(Instant::now().into()),
-            channel,
-            publish_channel: open_channel(&endpoint, &timeouts)?,
+            channel: connector.open(),
+            publish_channel: connector.open(),
+            receivers: Arc::new(Receivers::new(connector)),
             admin: Arc::default(),
             credentials,
             message_memory: MessageMemory::default(),
@@ -188,28 +181,8 @@ impl Pubsub {
         SubscriberClient::new(self.channel.clone()).max_decoding_message_size(MAX_RESPONSE_BYTES)
     }
 
-    pub(crate) fn receive_client(&self) -> SubscriberClient<Channel> {
-        SubscriberClient::new(self.receive_channel.clone())
-            .max_decoding_message_size(MAX_RESPONSE_BYTES)
-    }
-
     pub(crate) fn publish_client(&self) -> PublisherClient<Channel> {
         PublisherClient::new(self.publish_channel.clone())
-    }
-
-    /// Checks whether Pub/Sub is available, with a call that changes nothing. The credentials may
-    /// not allow this call, but a refusal also proves that Pub/Sub is available.
-    pub(crate) async fn probe(&self, subscription: &str) -> Result<(), CallError> {
-        let message = GetSubscriptionRequest { subscription: subscription.to_owned() };
-        let request = self.request(message, ("subscription", subscription)).await?;
-        match call_grpc(self.timeouts.settle, self.receive_client().get_subscription(request)).await
-        {
-            Ok(_) => Ok(()),
-            Err(error) => match error.kind {
-                ErrorKind::Denied | ErrorKind::Refused => Ok(()),
-                _ => Err(error),
-            },
-        }
     }
 
     /// Creates a request with an access token. Google routes a request by a header that names its
@@ -248,34 +221,44 @@ fn resolve_endpoint(settings: &PubsubSettings) -> String {
     endpoint.trim_end_matches('/').to_owned()
 }
 
-pub(crate) fn open_channel(endpoint: &str, timeouts: &Timeouts) -> Result<Channel, PubsubError> {
-    let invalid = || PubsubError::Endpoint(endpoint.to_owned());
-    let is_https = endpoint.starts_with("https://");
-    if !is_https && !endpoint.starts_with("http://") {
-        return Err(invalid());
+/// Opens gRPC channels to one of Google's services.
+pub(crate) struct Connector(Endpoint);
+
+impl Connector {
+    pub(crate) fn new(endpoint: &str, timeouts: &Timeouts) -> Result<Self, PubsubError> {
+        let invalid = || PubsubError::Endpoint(endpoint.to_owned());
+        let is_https = endpoint.starts_with("https://");
+        if !is_https && !endpoint.starts_with("http://") {
+            return Err(invalid());
+        }
+        let mut builder = Endpoint::from_shared(endpoint.to_owned())
+            .map_err(|_| invalid())?
+            .connect_timeout(timeouts.connect)
+            .tcp_nodelay(true)
+            .http2_keep_alive_interval(PING_INTERVAL)
+            .keep_alive_timeout(PING_TIMEOUT)
+            .keep_alive_while_idle(false);
+        if is_https {
+            let mut roots = rustls::RootCertStore::empty();
+            roots.add_parsable_certificates(pumphouse_roots::system_roots());
+            let tls = ClientTlsConfig::new().trust_anchors(roots.roots);
+            builder = builder.tls_config(tls).map_err(|_| invalid())?;
+        }
+        Ok(Self(builder))
     }
-    let mut builder = Endpoint::from_shared(endpoint.to_owned())
-        .map_err(|_| invalid())?
-        .connect_timeout(timeouts.connect)
-        .tcp_nodelay(true)
-        .http2_keep_alive_interval(PING_INTERVAL)
-        .keep_alive_timeout(PING_TIMEOUT)
-        .keep_alive_while_idle(false);
-    if is_https {
-        let mut roots = rustls::RootCertStore::empty();
-        roots.add_parsable_certificates(pumphouse_roots::system_roots());
-        let tls = ClientTlsConfig::new().trust_anchors(roots.roots);
-        builder = builder.tls_config(tls).map_err(|_| invalid())?;
+
+    /// The channel connects at its first call.
+    pub(crate) fn open(&self) -> Channel {
+        // `Matcher` reads `HTTPS_PROXY` and `NO_PROXY`.
+        let Some(proxy) = Matcher::from_env().intercept(self.0.uri()) else {
+            return self.0.connect_lazy();
+        };
+        let mut connector = HttpConnector::new();
+        connector.set_nodelay(true);
+        let mut tunnel = Tunnel::new(proxy.uri().clone(), connector);
+        if let Some(credentials) = proxy.basic_auth() {
+            tunnel = tunnel.with_auth(credentials.clone());
+        }
+        self.0.connect_with_connector_lazy(tunnel)
     }
-    // `Matcher` reads `HTTPS_PROXY` and `NO_PROXY`.
-    let Some(proxy) = Matcher::from_env().intercept(builder.uri()) else {
-        return Ok(builder.connect_lazy());
-    };
-    let mut connector = HttpConnector::new();
-    connector.set_nodelay(true);
-    let mut tunnel = Tunnel::new(proxy.uri().clone(), connector);
-    if let Some(credentials) = proxy.basic_auth() {
-        tunnel = tunnel.with_auth(credentials.clone());
-    }
-    Ok(builder.connect_with_connector_lazy(tunnel))
 }

@@ -53,7 +53,8 @@ impl Pubsub {
                 event_source,
             }),
             Mode::Stream => {
-                Arc::new(StreamSource::new(settler, spec, capabilities, topic, event_source))
+                let lease = properties.ack_deadline;
+                Arc::new(StreamSource::new(settler, spec, lease, capabilities, topic, event_source))
             }
         }
     }

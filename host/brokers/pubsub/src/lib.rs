@@ -27,7 +27,7 @@
 //! 1. `broker` reads the configuration, and `connection` opens sources and destinations.
 //!    `impersonation` gets the tokens of the handlers' service accounts.
 //! 2. `pull`, `stream`, `settle`, `sink` and `provision` make the requests.
-//! 3. `client` connects, `calls` classifies errors, and `incoming` and `outgoing` convert messages.
+//! 3. `client` and `receivers` connect, `calls` classifies errors, and `incoming` and `outgoing` convert messages.
 //! 4. `settings` has the plain data.
 
 mod broker;
@@ -45,6 +45,7 @@ mod outgoing;
 mod project;
 mod provision;
 mod pull;
+mod receivers;
 mod settings;
 mod settle;
 mod sink;

@@ -38,52 +38,58 @@ pub(crate) struct PullSource {
 
 impl PullSource {
     async fn poll(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, ReceiveError> {
-        let subscription = &self.settler.subscription;
-        let wait = request.wait.min(self.capabilities.max_wait);
-        let start = Instant::now();
-        let received = match self.pull(request.max, wait).await {
-            Ok(received) => received,
-            Err(error) if is_end_of_wait(&error) && !wait.is_zero() => {
-                // A timeout usually means that no message arrived. But our gRPC client reports the
-                // same error if the service doesn't answer at all. So check with another request
-                // that the service is available.
-                let result = self.settler.pubsub.probe(subscription).await;
-                result.map_err(|error| error.into_receive_error(subscription))?;
-                Vec::new()
-            }
-            Err(error) => return Err(error.into_receive_error(subscription)),
-        };
-        if received.is_empty() {
-            let remaining = wait.saturating_sub(start.elapsed());
-            tokio::time::sleep(remaining.min(EMPTY_POLL_PAUSE)).await;
-        }
-        let lease = Lease::from(self.settler.pubsub.clock.mono(), self.lease);
-        Ok(received.into_iter().map(|message| to_delivery(message, lease)).collect())
-    }
-
-    async fn pull(&self, max: usize, wait: Duration) -> Result<Vec<ReceivedMessage>, CallError> {
-        let Settler { pubsub, subscription } = &self.settler;
         // On an ordered subscription, request only one message. The service then keeps back the
         // next message of that key itself.
-        let max = if self.is_ordered() { 1 } else { max.max(1) };
-        #[expect(deprecated, reason = "the only way to pull without waiting")]
-        let message = PullRequest {
-            subscription: subscription.clone(),
-            return_immediately: wait.is_zero(),
-            max_messages: saturating_i32(max),
-        };
-        let mut request = pubsub.request(message, ("subscription", subscription)).await?;
-        if !wait.is_zero() {
-            request.set_timeout(wait + TIMEOUT_MARGIN);
-        }
-        let timeout = wait + pubsub.timeouts.poll_margin;
-        let response = call_grpc(timeout, pubsub.receive_client().pull(request)).await?;
-        Ok(response.received_messages)
+        let max = if self.is_ordered() { 1 } else { request.max.max(1) };
+        let received = pull(&self.settler, max, request.wait.min(self.capabilities.max_wait)).await;
+        let received = received.map_err(|it| it.into_receive_error(&self.settler.subscription))?;
+
+        let lease = Lease::from(self.settler.pubsub.clock.mono(), self.lease);
+        Ok(received.into_iter().map(|message| to_delivery(message, lease)).collect())
     }
 
     fn is_ordered(&self) -> bool {
         self.capabilities.ordering == Ordering::Key
     }
+}
+
+/// Asks for up to `max` messages. Returns none if none arrive within `wait`.
+pub(crate) async fn pull(
+    Settler { pubsub, subscription }: &Settler,
+    max: usize,
+    wait: Duration,
+) -> Result<Vec<ReceivedMessage>, CallError> {
+    #[expect(deprecated, reason = "the only way to pull without waiting")]
+    let message = PullRequest {
+        subscription: subscription.clone(),
+        return_immediately: wait.is_zero(),
+        max_messages: saturating_i32(max),
+    };
+    let mut request = pubsub.request(message, ("subscription", subscription)).await?;
+    if !wait.is_zero() {
+        request.set_timeout(wait + TIMEOUT_MARGIN);
+    }
+
+    let (receiver, start) = (pubsub.receivers.choose(), Instant::now());
+    let timeout = wait + pubsub.timeouts.poll_margin;
+    let received = match call_grpc(timeout, receiver.client().pull(request)).await {
+        Ok(response) => {
+            receiver.note_answer();
+            response.received_messages
+        }
+        // A timeout usually means that no message arrived. But our gRPC client reports the same
+        // error if the service doesn't answer at all.
+        Err(error) if is_end_of_wait(&error) && !wait.is_zero() => {
+            receiver.check_silence(start, pubsub, subscription).await?;
+            Vec::new()
+        }
+        Err(error) => return Err(error),
+    };
+
+    if received.is_empty() {
+        tokio::time::sleep(wait.saturating_sub(start.elapsed()).min(EMPTY_POLL_PAUSE)).await;
+    }
+    Ok(received)
 }
 
 /// Whether a pull ended because no message arrived.

@@ -17,7 +17,7 @@ use pumphouse_broker_common::ErrorKind;
 use tonic::{Code, Status};
 
 use crate::calls::{CallError, call_grpc, from_status, status_code};
-use crate::client::open_channel;
+use crate::client::Connector;
 use crate::{NativeDeadLetter, ProvisionError, Pubsub};
 
 const RESOURCE_MANAGER: &str = "https://cloudresourcemanager.googleapis.com";
@@ -168,8 +168,9 @@ async fn find_service_agent(pubsub: &Pubsub, project: &str) -> Result<String, Ca
         let text = "Resource Manager requires credentials, and an emulator has none";
         return Err(from_status(Status::unauthenticated(text)));
     }
-    let channel = open_channel(endpoint.unwrap_or(RESOURCE_MANAGER), &pubsub.timeouts)
-        .map_err(|error| CallError::new(ErrorKind::Denied, error.to_string()))?;
+    let channel = Connector::new(endpoint.unwrap_or(RESOURCE_MANAGER), &pubsub.timeouts)
+        .map_err(|error| CallError::new(ErrorKind::Denied, error.to_string()))?
+        .open();
     let message = manager::GetProjectRequest { name: project.to_owned() };
     let request = pubsub.request(message, ("name", project)).await?;
     let mut client = ProjectsClient::new(channel);

@@ -142,6 +142,20 @@ impl Backlog {
         self.stream_limit
     }
 
+    /// The limit in bytes of the last stream.
+    pub(crate) fn stream_limit(&self) -> usize {
+        self.stream_limit
+    }
+
+    /// How many more messages a stream with this limit would get now, if none were deferred.
+    pub(crate) fn room(&self, max_outstanding: usize) -> usize {
+        if self.len > 0 && self.memory.held() >= self.stream_limit {
+            return 0;
+        }
+        let room = max_outstanding.saturating_sub(self.len + self.in_flight.len());
+        room.min(self.capacity.saturating_sub(self.len))
+    }
+
     /// Whether a new message doesn't fit into the buffer. The caller must already have added the
     /// message's size to `self.memory`. Only a server that ignores the stream's limits causes an
     /// overflow, as Google's emulator does.

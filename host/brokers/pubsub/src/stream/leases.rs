@@ -22,10 +22,12 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 static WARNED_BUFFER_FULL: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
 impl Stream {
-    pub(super) async fn on_push(&self, messages: Vec<ReceivedMessage>) {
-        *self.settler.pubsub.last_activity.lock() = tokio::time::Instant::now();
+    pub(super) async fn on_push(&self, messages: Vec<ReceivedMessage>, lease: Duration) {
+        let largest = messages.iter().map(prost::Message::encoded_len).max();
+        self.state.lock().deferrals.note_size(largest.unwrap_or(0));
+
         let now = self.now();
-        let lease_end = now.plus(self.lease);
+        let lease_end = now.plus(lease);
         let pushed = messages.into_iter().map(|received| PushedMessage {
             received,
             received_at: now,

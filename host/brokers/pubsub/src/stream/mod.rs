@@ -4,12 +4,13 @@
 //!
 //! - [`lane`] and [`backlog`] are the buffer. They decide which message is next, and which must be
 //!   released together. They make no calls.
-//! - [`session`] keeps the stream open.
+//! - [`session`] keeps the stream open. It pulls instead while [`deferrals`] clog the stream.
 //! - [`leases`] extends the leases of buffered messages, and releases messages that can't stay.
 
 mod backlog;
 #[cfg(test)]
 mod backlog_tests;
+mod deferrals;
 mod lane;
 mod leases;
 mod session;
@@ -30,6 +31,7 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use self::backlog::{Backlog, LeaseState, ReleaseOutcome};
+use self::deferrals::Deferrals;
 use self::lane::PushedMessage;
 use crate::SourceSpec;
 use crate::incoming::to_delivery;
@@ -71,6 +73,7 @@ enum StreamStatus {
 
 struct StreamState {
     backlog: Backlog,
+    deferrals: Deferrals,
     status: StreamStatus,
     /// Cancelled to end the current stream, for a pause or permanently.
     stop: CancellationToken,
@@ -85,6 +88,8 @@ struct Stream {
     max_outstanding: usize,
     /// The lease of pushed messages.
     lease: Duration,
+    /// The lease of pulled messages, which is the subscription's acknowledgement deadline.
+    pull_lease: Duration,
     /// A buffered message's lease is extended when less than this remains.
     min_remaining: Duration,
     state: Mutex<StreamState>,
@@ -100,12 +105,13 @@ impl StreamSource {
     pub(crate) fn new(
         settler: Settler,
         spec: &SourceSpec,
+        pull_lease: Duration,
         capabilities: Capabilities,
         topic: Option<String>,
         event_source: Arc<EventSource>,
     ) -> Self {
         Self {
-            stream: Arc::new(Stream::new(settler, spec)),
+            stream: Arc::new(Stream::new(settler, spec, pull_lease)),
             capabilities,
             topic,
             event_source,
@@ -129,13 +135,15 @@ enum PollResult {
 }
 
 impl Stream {
-    fn new(settler: Settler, spec: &SourceSpec) -> Self {
+    fn new(settler: Settler, spec: &SourceSpec, pull_lease: Duration) -> Self {
         let lease = spec.lease.saturating_add(spec.lease.max(MIN_LEASE_SLACK));
         let lease = lease.clamp(Duration::from_secs(10), MAX_DELAY);
+        let max_outstanding = spec.concurrency.max(1);
         Self {
             client_id: format!("pumphouse-{:016x}", rand::random::<u64>()),
-            max_outstanding: spec.concurrency.max(1),
+            max_outstanding,
             lease,
+            pull_lease,
             min_remaining: spec.lease.saturating_add(settler.pubsub.timeouts.settle),
             state: Mutex::new(StreamState {
                 backlog: Backlog::new(
@@ -143,6 +151,7 @@ impl Stream {
                     spec.ordered,
                     settler.pubsub.message_memory.add_holder(),
                 ),
+                deferrals: Deferrals::new(max_outstanding),
                 status: StreamStatus::Opening,
                 stop: CancellationToken::new(),
             }),
@@ -288,6 +297,11 @@ impl Stream {
         // Send one request after the other, to keep the order.
         for chunk in with_followers.chunks(MAX_BATCH) {
             results.extend(self.settler.settle(chunk.to_vec()).await);
+        }
+        for (settlement, result) in with_followers.iter().zip(&results) {
+            if let (Action::Release(delay), Ok(())) = (settlement.action, result) {
+                self.state.lock().deferrals.add(self.now().plus(delay.min(MAX_DELAY)));
+            }
         }
         let mut results = with_followers.into_iter().zip(results);
         let mut batch_results = Vec::with_capacity(follower_counts.len());

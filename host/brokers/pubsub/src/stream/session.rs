@@ -1,4 +1,5 @@
-//! Opens the stream, and opens it again when it ends.
+//! Opens the stream, and opens it again when it ends. Pulls instead while deferred messages would
+//! clog a stream. Never does both at the same time, because that could mix up the order of a key.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -8,12 +9,14 @@ use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::StreamingPullRequest;
 use pumphouse_broker_common::saturating_i32;
 use pumphouse_contract::{Backoff, Jitter};
 use tokio::sync::mpsc;
-use tokio::time::{Instant, interval_at, sleep};
+use tokio::time::{Instant, interval_at, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{Stream, StreamStatus};
 use crate::calls::{CallError, from_status};
 use crate::client::MAX_SILENCE;
+use crate::pull::pull;
+use crate::receivers::Receiver;
 
 /// The service ends a stream after 90 s without a request.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(30);
@@ -29,6 +32,18 @@ const STABLE_AFTER: Duration = Duration::from_secs(10);
 /// the service. If we dropped the stream immediately, they would stay leased.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
+/// Pulls replace the stream once deferred messages take half of its limits, and until they take less
+/// than a quarter.
+const CLOGGED_DIVISOR: usize = 2;
+const CLEAR_DIVISOR: usize = 4;
+
+/// Short, because a stop waits for the pull. Cancelling it could abandon the messages that it has
+/// already leased.
+const PULL_WAIT: Duration = Duration::from_secs(1);
+
+/// How long a stop waits for a pull, which should have ended long before.
+const PULL_CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
+
 const BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(100),
     max: Duration::from_secs(10),
@@ -40,15 +55,9 @@ impl Stream {
     /// the end, releases all buffered messages.
     pub(super) async fn run(self: Arc<Self>) {
         while let Some(stop) = self.wait_until_wanted().await {
-            let close_timeout = async {
-                stop.cancelled().await;
-                sleep(CLOSE_TIMEOUT).await;
-            };
             tokio::select! {
                 () = self.reconnect_loop(&stop) => {}
                 () = self.maintain_leases() => {}
-                () = self.probe_while_idle() => {}
-                () = close_timeout => {}
             }
             self.release_all().await;
         }
@@ -56,21 +65,13 @@ impl Stream {
     }
 
     /// Sends a request now and then while the connection is idle. A gRPC server closes a connection
-    /// on which the client sends only pings. Google limits the rate of these requests, so a stream
-    /// skips its request if another stream of the connection has just sent one.
-    async fn probe_while_idle(&self) {
-        let pubsub = &self.settler.pubsub;
+    /// on which the client sends only pings.
+    async fn probe_while_idle(&self, receiver: &Receiver) -> Infallible {
         loop {
+            let since = Instant::now();
             sleep(MAX_SILENCE).await;
-            {
-                let mut last_activity = pubsub.last_activity.lock();
-                if last_activity.elapsed() < MAX_SILENCE {
-                    continue;
-                }
-                *last_activity = Instant::now();
-            }
             // Ignore the result, because the stream itself reports an outage.
-            let _ = pubsub.probe(self.name()).await;
+            let _ = receiver.check_silence(since, &self.settler.pubsub, self.name()).await;
         }
     }
 
@@ -102,11 +103,15 @@ impl Stream {
         let mut failures = 0;
         loop {
             let start = Instant::now();
-            let Err(error) = self.read_stream(stop).await;
-            tracing::debug!(subscription = self.name(), problem = error.text, "stream ended");
+            let result = match self.is_deferring(CLEAR_DIVISOR) {
+                true => self.pull_while_deferring(stop).await,
+                false => self.stream_until_clogged(stop).await,
+            };
             if stop.is_cancelled() {
                 return;
             }
+            let Err(error) = result else { continue };
+            tracing::debug!(subscription = self.name(), problem = error.text, "stream ended");
             if start.elapsed() >= STABLE_AFTER {
                 failures = 0;
             }
@@ -123,11 +128,69 @@ impl Stream {
         }
     }
 
+    /// Whether deferred messages take one `divisor`th of a stream's limits.
+    fn is_deferring(&self, divisor: usize) -> bool {
+        let mut state = self.state.lock();
+        let max_bytes = state.backlog.stream_limit();
+        state.deferrals.take_part(divisor, max_bytes, self.now())
+    }
+
+    /// Fills the buffer as far as a stream would.
+    async fn pull_while_deferring(&self, stop: &CancellationToken) -> Result<(), CallError> {
+        while !stop.is_cancelled() && self.is_deferring(CLEAR_DIVISOR) {
+            let changed = self.changed.notified();
+            let room = self.state.lock().backlog.room(self.max_outstanding);
+            if room == 0 {
+                let _ = timeout(PULL_WAIT, changed).await;
+                continue;
+            }
+
+            let give_up = async {
+                stop.cancelled().await;
+                sleep(PULL_CLOSE_TIMEOUT).await;
+            };
+            let messages = tokio::select! {
+                messages = pull(&self.settler, room, PULL_WAIT) => messages?,
+                () = give_up => break,
+            };
+            self.set_status(StreamStatus::Connected);
+            self.on_push(messages, self.pull_lease).await;
+        }
+        Ok(())
+    }
+
+    /// Reads one stream. Succeeds if we have ended it, and fails if the service has.
+    async fn stream_until_clogged(&self, stop: &CancellationToken) -> Result<(), CallError> {
+        let (receiver, end) = (self.settler.pubsub.receivers.choose(), stop.child_token());
+        let end_if_clogged = async {
+            loop {
+                let changed = self.changed.notified();
+                if stop.is_cancelled() || self.is_deferring(CLOGGED_DIVISOR) {
+                    break;
+                }
+                changed.await;
+            }
+            end.cancel();
+            sleep(CLOSE_TIMEOUT).await;
+        };
+        tokio::select! {
+            Err(error) = self.read_stream(&receiver, &end) => {
+                if end.is_cancelled() { Ok(()) } else { Err(error) }
+            }
+            never = self.probe_while_idle(&receiver) => match never {},
+            () = end_if_clogged => Ok(()),
+        }
+    }
+
     /// Opens a stream and reads it. The error says why it ended.
-    async fn read_stream(&self, stop: &CancellationToken) -> Result<Infallible, CallError> {
-        let (sender, receiver) = mpsc::channel(1);
-        let requests = futures_util::stream::unfold(receiver, |mut receiver| async {
-            receiver.recv().await.map(|request| (request, receiver))
+    async fn read_stream(
+        &self,
+        receiver: &Receiver,
+        stop: &CancellationToken,
+    ) -> Result<Infallible, CallError> {
+        let (sender, queue) = mpsc::channel(1);
+        let requests = futures_util::stream::unfold(queue, |mut queue| async {
+            queue.recv().await.map(|request| (request, queue))
         });
         let pubsub = &self.settler.pubsub;
         let request = pubsub.request(requests, ("subscription", self.name())).await?;
@@ -135,9 +198,9 @@ impl Stream {
         let _ = sender.try_send(self.initial_request());
         // Dropping the sender tells the service to end the stream.
         let mut sender = Some(sender);
-        let mut client = pubsub.receive_client();
+        let mut client = receiver.client();
         let mut call = std::pin::pin!(client.streaming_pull(request));
-        let mut probe = std::pin::pin!(self.probe());
+        let mut probe = std::pin::pin!(self.probe(receiver));
         let mut is_probed = false;
         let mut keepalive = interval_at(Instant::now() + KEEPALIVE_INTERVAL, KEEPALIVE_INTERVAL);
         let mut stream = loop {
@@ -161,7 +224,10 @@ impl Stream {
                 biased;
                 () = stop.cancelled(), if sender.is_some() => sender = None,
                 message = stream.message() => match message.map_err(from_status)? {
-                    Some(pushed) => self.on_push(pushed.received_messages).await,
+                    Some(pushed) => {
+                        receiver.note_answer();
+                        self.on_push(pushed.received_messages, self.lease).await;
+                    }
                     None => return Err(CallError::unavailable("the service ended the stream")),
                 },
                 _ = keepalive.tick() => send_keepalive(sender.as_ref()),
@@ -182,9 +248,10 @@ impl Stream {
         }
     }
 
-    async fn probe(&self) -> Result<(), CallError> {
+    async fn probe(&self, receiver: &Receiver) -> Result<(), CallError> {
+        let since = Instant::now();
         sleep(PROBE_DELAY).await;
-        self.settler.pubsub.probe(self.name()).await
+        receiver.check_silence(since, &self.settler.pubsub, self.name()).await
     }
 }
 

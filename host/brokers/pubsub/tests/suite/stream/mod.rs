@@ -2,6 +2,7 @@
 //! message loop does.
 
 mod emulator;
+mod limits;
 mod overtaking;
 mod scripted;
 mod server;

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use futures_util::stream::{BoxStream, StreamExt, once, unfold};
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{
-    AcknowledgeRequest, GetSubscriptionRequest, ModifyAckDeadlineRequest, StreamingPullRequest,
-    StreamingPullResponse, Subscription,
+    AcknowledgeRequest, GetSubscriptionRequest, ModifyAckDeadlineRequest, PullRequest,
+    PullResponse, StreamingPullRequest, StreamingPullResponse, Subscription,
 };
 use tokio::sync::mpsc;
 use tonic::body::Body;
@@ -48,6 +48,7 @@ impl tonic::codegen::Service<http::Request<Body>> for Service {
                 "Acknowledge" => unary(request, |request| acknowledge(&shared, request)).await,
                 "ModifyAckDeadline" => unary(request, |request| modify(&shared, request)).await,
                 "GetSubscription" => unary(request, |request| get(&shared, request)).await,
+                "Pull" => unary(request, |request| pull(&shared, request)).await,
                 "StreamingPull" => {
                     let codec =
                         ProstCodec::<StreamingPullResponse, StreamingPullRequest>::default();
@@ -98,7 +99,24 @@ async fn modify(shared: &Shared, request: ModifyAckDeadlineRequest) -> Result<()
 
 async fn get(shared: &Shared, request: GetSubscriptionRequest) -> Result<Subscription, Status> {
     hang_if_silent(shared).await;
+    let mut scripts = shared.scripts();
+    scripts.administrator_calls += 1;
+    if scripts.is_quota_used_up {
+        return Err(status(tonic::Code::ResourceExhausted));
+    }
     Ok(Subscription { name: request.subscription, ..Subscription::default() })
+}
+
+async fn pull(shared: &Shared, request: PullRequest) -> Result<PullResponse, Status> {
+    let max = request.max_messages.try_into().unwrap();
+    loop {
+        hang_if_silent(shared).await;
+        let received_messages = shared.model().due(Duration::from_secs(10), max, false);
+        if !received_messages.is_empty() {
+            return Ok(PullResponse { received_messages });
+        }
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
 }
 
 struct Stream(Arc<Shared>);
@@ -119,11 +137,12 @@ impl StreamingService<StreamingPullRequest> for Stream {
             let mut requests = request.into_inner();
             let first = requests.message().await?.ok_or_else(|| status(tonic::Code::Cancelled))?;
             let seconds = first.stream_ack_deadline_seconds;
+            let max_messages = first.max_outstanding_messages.try_into().unwrap();
             let call = Call::Stream(first.client_id, seconds, first.max_outstanding_messages);
             shared.model().calls.push(call);
             let lease = Duration::from_secs(seconds.try_into().unwrap());
             let (pushes, mut pushed) = mpsc::channel(1);
-            tokio::spawn(push(shared, lease, pushes, requests));
+            tokio::spawn(push(shared, lease, max_messages, pushes, requests));
             // Like the real service, send no response until there is a first message.
             let first = pushed.recv().await.ok_or_else(|| status(tonic::Code::Cancelled))??;
             let rest =
@@ -136,6 +155,7 @@ impl StreamingService<StreamingPullRequest> for Stream {
 async fn push(
     shared: Arc<Shared>,
     lease: Duration,
+    max_messages: usize,
     pushes: mpsc::Sender<Result<StreamingPullResponse, Status>>,
     // The stream ends when its requests end.
     mut requests: Streaming<StreamingPullRequest>,
@@ -151,7 +171,8 @@ async fn push(
             return;
         }
         let silent = shared.scripts().silent;
-        let due = if silent { Vec::new() } else { shared.model().due(lease) };
+        let room = if silent { 0 } else { shared.model().room(max_messages) };
+        let due = shared.model().due(lease, room, true);
         if !due.is_empty() {
             let push = StreamingPullResponse { received_messages: due, ..Default::default() };
             if pushes.send(Ok(push)).await.is_err() {

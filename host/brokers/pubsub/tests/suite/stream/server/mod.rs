@@ -2,8 +2,8 @@
 //! starts at 1, and rises each time the message is sent again.
 //!
 //! It keeps the order of a key as Pub/Sub does: after it has sent a message again, it sends the
-//! later ones again too. It sends no response to a new stream until it has a message. It ignores
-//! the client's flow control, as the emulator does.
+//! later ones again too. It sends no response to a new stream until it has a message. Like the
+//! emulator, it ignores the client's flow control, unless a test sets `has_flow_control`.
 
 mod grpc;
 mod model;
@@ -44,6 +44,8 @@ pub(crate) struct Scripts {
     pub(crate) streams: VecDeque<Script>,
     /// Whether all calls remain unanswered.
     pub(crate) silent: bool,
+    pub(crate) administrator_calls: usize,
+    pub(crate) is_quota_used_up: bool,
     /// The last call of `end_streams`: its `generation`, and how streams must end. Each call raises
     /// `generation`, and ends only the streams that were opened with a lower one.
     pub(crate) ended: Option<(u64, End)>,
@@ -81,7 +83,9 @@ impl ScriptedServer {
         let service = grpc::Service(shared.clone());
         let task = tokio::spawn(async move {
             let incoming = TcpIncoming::from(listener);
-            Server::builder().serve_with_incoming(service, incoming).await.unwrap();
+            // Google's limit on the calls of one connection.
+            let server = Server::builder().max_concurrent_streams(100);
+            server.serve_with_incoming(service, incoming).await.unwrap();
         });
         Self { shared, address, task }
     }

@@ -31,6 +31,8 @@ enum Availability {
 struct Entry {
     message: PubsubMessage,
     deliveries: i32,
+    /// Whether its last delivery was on a stream, and not in a pull.
+    is_streamed: bool,
     state: Availability,
 }
 
@@ -53,6 +55,8 @@ pub(crate) struct Model {
     /// Whether a new message is sent although an earlier one of its key was released, as the
     /// emulator does.
     pub(crate) eager: bool,
+    /// Whether streams keep to their `max_outstanding_messages`.
+    pub(crate) has_flow_control: bool,
 }
 
 impl Model {
@@ -65,7 +69,7 @@ impl Model {
             ..PubsubMessage::default()
         };
         let state = Availability::AvailableAt(Instant::now());
-        self.entries.push(Entry { message, deliveries: 0, state });
+        self.entries.push(Entry { message, deliveries: 0, is_streamed: false, state });
     }
 
     pub(crate) fn count(&self, data: &str) -> i32 {
@@ -117,9 +121,29 @@ impl Model {
         }
     }
 
-    /// Returns the messages to send now. After a message is sent again, the later ones of its key
-    /// are sent again too.
-    pub(crate) fn due(&mut self, lease: Duration) -> Vec<ReceivedMessage> {
+    /// How many messages a stream with this limit gets next. As `pubsub.proto` says, a message is
+    /// outstanding until it is acked or nacked, and only a deadline of 0 is a nack.
+    pub(crate) fn room(&self, max_messages: usize) -> usize {
+        let outstanding = self.entries.iter().filter(|entry| match entry.state {
+            Availability::Leased { until: end, .. } | Availability::AvailableAt(end) => {
+                entry.is_streamed && end > Instant::now()
+            }
+            Availability::Acknowledged => false,
+        });
+        match self.has_flow_control {
+            true => max_messages.saturating_sub(outstanding.count()),
+            false => usize::MAX,
+        }
+    }
+
+    /// Returns up to `max` messages to send now. After a message is sent again, the later ones of
+    /// its key are sent again too.
+    pub(crate) fn due(
+        &mut self,
+        lease: Duration,
+        max: usize,
+        is_stream: bool,
+    ) -> Vec<ReceivedMessage> {
         let now = Instant::now();
         for entry in &mut self.entries {
             if matches!(entry.state, Availability::Leased { until, .. } if until <= now) {
@@ -129,9 +153,10 @@ impl Model {
         let mut due = Vec::new();
         for at in 0..self.entries.len() {
             let Availability::AvailableAt(from) = self.entries[at].state else { continue };
-            if from > now || self.is_blocked(at, now) {
+            if from > now || self.is_blocked(at, now) || due.len() == max {
                 continue;
             }
+            self.entries[at].is_streamed = is_stream;
             due.push(self.send(at, now + lease));
             self.resend_followers(at, now);
         }
