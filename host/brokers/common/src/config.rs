@@ -57,6 +57,9 @@ pub struct BrokerInfo {
     pub reports_depth: bool,
     /// Whether the broker normally deletes old messages, and reports after what time (S-8).
     pub reports_retention: bool,
+    /// Whether requests for settings count towards a quota or a bill, so that the host should check
+    /// idle subscriptions less often.
+    pub meters_checks: bool,
     /// Whether a removed message stays readable for other programs, because the broker is a log.
     pub keeps_removed_messages: bool,
     /// For how long the broker may keep answering receives with no messages, although some are
@@ -83,6 +86,7 @@ impl BrokerInfo {
             reports_first_delivery: false,
             reports_depth: false,
             reports_retention: false,
+            meters_checks: false,
             keeps_removed_messages: false,
             max_silence: Duration::from_secs(2),
             log_filter: "",

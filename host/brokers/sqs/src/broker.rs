@@ -36,6 +36,7 @@ impl Broker for SqsBroker {
             reports_first_delivery: true,
             reports_depth: true,
             reports_retention: true,
+            meters_checks: true,
             ..BrokerInfo::new("sqs")
         }
     }
@@ -72,11 +73,12 @@ impl Broker for SqsBroker {
         };
 
         if let Some(topic) = &spec.topic
-            && is_fifo(topic) != is_fifo(&spec.queue)
+            && is_fifo(&spec.queue)
+            && !is_fifo(topic)
         {
             let (topic, queue) = (short_name(topic), short_name(&spec.queue));
             let message = format!(
-                "topic {topic} and queue {queue} must both be FIFO, ending in `.fifo`, or neither"
+                "the FIFO queue {queue} can't subscribe to the standard topic {topic}; use a FIFO topic, whose name ends in `.fifo`"
             );
             table.error("topic", Problem::new(Code::Contradiction, message));
         }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use pumphouse_contract::{Finding, Rule, SubscriptionInfo};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::active::ActiveConfig;
 use super::subscription::SubscriptionState;
@@ -18,6 +18,9 @@ const MIN_INTERVAL: Duration = Duration::from_secs(15);
 /// The interval between checks is at least this long for each subscription of the host, because
 /// brokers limit the rate of these requests.
 const INTERVAL_PER_SUBSCRIPTION: Duration = Duration::from_millis(250);
+/// The same for an idle subscription, if the broker meters these requests. A check takes up to ten,
+/// and Pub/Sub allows a project 6,000 a minute, for all its hosts and other programs.
+const IDLE_INTERVAL_PER_SUBSCRIPTION: Duration = Duration::from_secs(5);
 
 /// Keeps a subscription's problem, warnings and retention up to date, until it stops.
 pub(crate) fn spawn(state: &Arc<SubscriptionState>, active: &ActiveConfig, endpoints: &Endpoints) {
@@ -30,7 +33,12 @@ pub(crate) fn spawn(state: &Arc<SubscriptionState>, active: &ActiveConfig, endpo
 
     let subscriptions = u32::try_from(active.config.subscriptions.len()).unwrap_or(u32::MAX);
     let interval = INTERVAL_PER_SUBSCRIPTION.saturating_mul(subscriptions).max(MIN_INTERVAL);
-    tokio::spawn(state.stopping.clone().run_until_cancelled_owned(validator.repeat(interval)));
+    let idle_interval = match state.config.source.endpoint.broker().meters_checks {
+        true => IDLE_INTERVAL_PER_SUBSCRIPTION.saturating_mul(subscriptions),
+        false => interval,
+    };
+    let checks = validator.repeat(interval, idle_interval);
+    tokio::spawn(state.stopping.clone().run_until_cancelled_owned(checks));
 }
 
 struct Validator {
@@ -42,15 +50,21 @@ struct Validator {
 }
 
 impl Validator {
-    async fn repeat(mut self, interval: Duration) {
+    async fn repeat(mut self, interval: Duration, idle_interval: Duration) {
         // The first round skips the source, because opening it has reported its warnings.
         let mut failures = Vec::new();
         loop {
             failures.extend(Box::pin(self.inspector.read_destinations(interval)).await);
             self.show(failures);
 
-            // The jitter spreads the requests of subscriptions that started together.
-            sleep(interval.mul_f64(1.0 + rand::random::<f64>() / 2.0)).await;
+            let counts = self.state.status().activity.counts;
+            let is_idle = || {
+                let status = self.state.status();
+                status.activity.counts == counts
+                    && status.in_flight == 0
+                    && status.problem.is_none()
+            };
+            wait(interval, idle_interval, is_idle).await;
             failures = Box::pin(self.inspector.read_source()).await;
             *self.state.retention.lock() = self.inspector.retention();
             self.is_route_broken.store(!self.inspector.routes_rejections(), Ordering::Relaxed);
@@ -115,5 +129,34 @@ impl Validator {
             notes.push(note);
         }
         state.set_warnings(notes.into_iter().map(|note| note.text).collect());
+    }
+}
+
+/// Waits for `interval`, and while the subscription stays idle, for up to `idle_interval`.
+async fn wait(interval: Duration, idle_interval: Duration, is_idle: impl Fn() -> bool) {
+    let latest = Instant::now() + idle_interval;
+    loop {
+        // The jitter spreads the requests of subscriptions that started together.
+        sleep(interval.mul_f64(1.0 + rand::random::<f64>() / 2.0)).await;
+        if !is_idle() || Instant::now() >= latest {
+            return;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_idle_subscription_is_checked_rarely_until_it_is_used() {
+        for (idle_seconds, expected) in [(0, 15..23), (100, 100..123), (1_000, 300..323)] {
+            let start = Instant::now();
+            let is_idle = || start.elapsed().as_secs() < idle_seconds;
+
+            wait(MIN_INTERVAL, Duration::from_secs(300), is_idle).await;
+
+            assert!(expected.contains(&start.elapsed().as_secs()), "{:?}", start.elapsed());
+        }
     }
 }
