@@ -58,11 +58,25 @@ const PATCHES: [(&str, &str); 4] = [
     ),
 ];
 
-/// The C function behind `wake_fetchers` in `src/client/ffi.rs`. It is appended to the patched
-/// file, because librdkafka has no public function that wakes its threads.
-const WAKE_FETCHERS: &str = r#"
+/// The C functions behind `wake_fetchers` and `has_consumer_protocol` in `src/client/ffi.rs`. They
+/// are appended to the patched file, because librdkafka has no public functions for these.
+const FUNCTIONS: &str = r#"
     void pumphouse_wake_fetchers(rd_kafka_t *rk) {
         rd_kafka_all_brokers_wakeup(rk, RD_KAFKA_BROKER_STATE_INIT, "partitions resumed");
+    }
+
+    int pumphouse_has_consumer_protocol(rd_kafka_t *rk) {
+        int answer = -1;
+        rd_kafka_broker_t *rkb;
+        rd_kafka_rdlock(rk);
+        TAILQ_FOREACH(rkb, &rk->rk_brokers, rkb_link) {
+            rd_kafka_broker_lock(rkb);
+            if (answer != 0 && rkb->rkb_state == RD_KAFKA_BROKER_STATE_UP && rkb->rkb_ApiVersions_cnt > 0)
+                answer = rd_kafka_broker_ApiVersion_at_least_no_lock(rkb, RD_KAFKAP_ConsumerGroupHeartbeat, 1);
+            rd_kafka_broker_unlock(rkb);
+        }
+        rd_kafka_rdunlock(rk);
+        return answer;
     }
 "#;
 
@@ -79,7 +93,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         source = source.replace(original, replacement);
     }
     let patched = PathBuf::from(env::var("OUT_DIR")?).join(FILE);
-    fs::write(&patched, source + WAKE_FETCHERS)?;
+    fs::write(&patched, source + FUNCTIONS)?;
 
     // The file must see the same headers of OpenSSL and zlib as the rest of the library.
     let configuration = fs::read_to_string(librdkafka.join("Makefile.config"))?;

@@ -80,7 +80,7 @@ public class Node {
             case "members" -> admin.describeConsumerGroups(List.of(group)).all().get().get(group).members().stream()
                 .map(member -> member.consumerId()).toList();
             case "join" -> join(topic, group, request.get("protocol").asText());
-            case "forget" -> admin.deleteConsumerGroups(admin.listGroups().all().get().stream()
+            case "forget" -> admin.deleteConsumerGroups(admin.listConsumerGroups().all().get().stream()
                 .map(it -> it.groupId()).filter(it -> it.startsWith(group)).toList()).all().get();
             case "user" -> {
                 var scram = new ScramCredentialInfo(ScramMechanism.fromMechanismName(request.get("mechanism").asText()), 4096);

@@ -58,7 +58,7 @@ impl Broker for KafkaBroker {
                 .unwrap_or_default(),
             tls: Tls::read(&table.table("tls")),
             sasl: read_sasl(&table.table("sasl")),
-            group_protocol: table.optional("group_protocol", protocols).unwrap_or_default(),
+            group_protocol: table.optional("group_protocol", protocols),
             session_timeout: table.optional("session_timeout", timeouts).unwrap_or(SESSION_TIMEOUT),
         };
 

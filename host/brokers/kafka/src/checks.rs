@@ -214,7 +214,7 @@ impl Findings {
     /// classic protocol needs no check, because there the client chooses the session's length.
     fn check_session(&mut self, client: &Client, inspector: &Inspector<'_>, group: &str) {
         const NAME: &str = "consumer.session.timeout.ms";
-        if client.settings.group_protocol == GroupProtocol::Classic {
+        if client.group_protocol() == Ok(GroupProtocol::Classic) {
             return;
         }
 

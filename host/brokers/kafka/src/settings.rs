@@ -15,7 +15,8 @@ pub(crate) struct ClientSettings {
     pub(crate) bootstrap_servers: Vec<String>,
     pub(crate) tls: Option<Tls>,
     pub(crate) sasl: Option<Sasl>,
-    pub(crate) group_protocol: GroupProtocol,
+    /// `None` chooses the newest that the servers have.
+    pub(crate) group_protocol: Option<GroupProtocol>,
     /// A group gives a silent member's partitions to others after this time.
     pub(crate) session_timeout: Duration,
 }
@@ -27,10 +28,9 @@ pub(crate) enum Sasl {
 }
 
 /// How the members of a group divide its partitions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum GroupProtocol {
     /// Needs Kafka 4. A rebalance affects only the members whose partitions move.
-    #[default]
     Consumer,
     /// Works with older servers. No member can commit while a rebalance waits for a dead member.
     Classic,

@@ -31,30 +31,21 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(150);
 const SETTINGS: &str = include_str!("../../kafka/server.properties");
 const OPTIONS: [&str; 3] = ["-Xms64m", "-Xmx512m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"];
 
-const RECIPE: Recipe = Recipe {
-    server: NAME,
-    files: &[
-        ("pom.xml", include_str!("../../kafka/pom.xml")),
-        ("Node.java", include_str!("../../kafka/Node.java")),
-    ],
-    steps: &[
-        MAVEN,
-        Step {
-            program: "javac",
-            package: "openjdk-17-jdk-headless",
-            arguments: &[
-                "-encoding",
-                "UTF-8",
-                "-proc:none",
-                "-cp",
-                "lib/*",
-                "-d",
-                "classes",
-                "Node.java",
-            ],
-        },
-    ],
+const FILES: &[(&str, &str)] = &[
+    ("pom.xml", include_str!("../../kafka/pom.xml")),
+    ("Node.java", include_str!("../../kafka/Node.java")),
+];
+const COMPILE: Step = Step {
+    program: "javac",
+    package: "openjdk-17-jdk-headless",
+    arguments: &["-encoding", "UTF-8", "-proc:none", "-cp", "lib/*", "-d", "classes", "Node.java"],
 };
+const RECIPE: Recipe = Recipe { server: NAME, files: FILES, steps: &[MAVEN, COMPILE] };
+
+/// Maven adds the arguments in this file to its own.
+const VERSION_3_FILES: &[(&str, &str)] =
+    &[FILES[0], FILES[1], (".mvn/maven.config", "-Dkafka.version=3.9.1")];
+const VERSION_3: Recipe = Recipe { server: "kafka-3", files: VERSION_3_FILES, ..RECIPE };
 
 pub(super) const KIND: ServerKind = ServerKind {
     name: NAME,
@@ -130,7 +121,16 @@ impl Kafka {
 
     /// Starts several nodes. Each has a replica of every topic.
     pub async fn start_cluster(size: usize) -> Result<Self, Error> {
-        let (installed, folder) = (install_once(&RECIPE).await?, cache::run_directory(NAME)?);
+        Self::start_with(&RECIPE, size).await
+    }
+
+    /// Like [`Self::start`], for Kafka 3.9.
+    pub async fn start_version_3() -> Result<Self, Error> {
+        Self::start_with(&VERSION_3, 1).await
+    }
+
+    async fn start_with(recipe: &Recipe, size: usize) -> Result<Self, Error> {
+        let (installed, folder) = (install_once(recipe).await?, cache::run_directory(NAME)?);
         write_with_authority(folder.path(), &["server", "client"])?;
         write_keystore(folder.path())?;
 

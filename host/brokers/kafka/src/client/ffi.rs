@@ -4,7 +4,7 @@
 #![expect(unsafe_code, reason = "calls a C library")]
 
 use std::collections::BTreeMap;
-use std::ffi::{CStr, CString, c_char, c_void};
+use std::ffi::{CStr, CString, c_char, c_int, c_void};
 use std::time::Duration;
 use std::{ptr, slice};
 
@@ -98,6 +98,18 @@ pub(super) fn wake_fetchers(client: &NativeClient) {
     }
     // SAFETY: the client is alive, and this thread holds none of its locks.
     unsafe { pumphouse_wake_fetchers(client.ptr().cast()) };
+}
+
+/// Whether all servers that the client is connected to advertise the group protocol `consumer`, in
+/// the version that librdkafka speaks. `None` without a connection.
+pub(super) fn has_consumer_protocol(client: &NativeClient) -> Option<bool> {
+    unsafe extern "C" {
+        /// `build.rs` adds it to librdkafka. Returns 1, 0, or -1 without a connection.
+        fn pumphouse_has_consumer_protocol(client: *mut c_void) -> c_int;
+    }
+    // SAFETY: the client is alive, and this thread holds none of its locks.
+    let answer = unsafe { pumphouse_has_consumer_protocol(client.ptr().cast()) };
+    (answer >= 0).then_some(answer > 0)
 }
 
 /// Gives the client an OAuth token to sign in with. Most clients ask for one through a callback,

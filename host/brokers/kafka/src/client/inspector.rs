@@ -13,6 +13,7 @@ use rdkafka::types::RDKafkaResourceType;
 use super::error::{Code, Error, from_code, from_kafka, newer_commit};
 use super::{Client, DropInBackground, SharedClient, ffi, partition_list};
 use crate::metadata::{Commit, TopicId};
+use crate::settings::GroupProtocol;
 
 /// Shorter than the time that the host allows for a receive. Otherwise that timeout would come
 /// first, and `pumphouse status` would show it instead of Kafka's error.
@@ -20,6 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(4);
 /// How many groups to ask about concurrently. The client remembers only this many coordinators.
 const MAX_CONCURRENT_GROUPS: usize = 10;
 const RETRY_DELAY: Duration = Duration::from_millis(100);
+const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 pub(crate) struct Inspector<'a> {
     client: &'a Client,
@@ -56,6 +58,23 @@ impl<'a> Inspector<'a> {
                 leader: (it.leader() >= 0).then(|| it.leader()),
             })
             .collect())
+    }
+
+    /// The newest group protocol that the servers advertise. A member that tried a newer one would
+    /// wait forever, without an error.
+    pub(super) fn group_protocol(&self) -> Result<GroupProtocol, Error> {
+        let client = self.producer.inner.client();
+        let mut answer = ffi::has_consumer_protocol(client.native_client());
+        if answer.is_none() {
+            // Any request makes the client connect.
+            let metadata = client.fetch_metadata(Some(OFFSETS_TOPIC), TIMEOUT);
+            metadata.map_err(|error| self.handle_error(from_kafka(error)))?;
+            answer = ffi::has_consumer_protocol(client.native_client());
+        }
+        match answer.ok_or_else(|| Error::unavailable("the server has closed the connection"))? {
+            true => Ok(GroupProtocol::Consumer),
+            false => Ok(GroupProtocol::Classic),
+        }
     }
 
     pub(crate) fn topic_id(&self, topic: &str) -> Result<TopicId, Error> {

@@ -228,16 +228,21 @@ impl Client {
         error
     }
 
+    /// The configured group protocol, or else the servers' newest. Blocks.
+    pub(crate) fn group_protocol(&self) -> Result<GroupProtocol, Error> {
+        self.settings.group_protocol.map_or_else(|| self.inspector()?.group_protocol(), Ok)
+    }
+
     /// Creates a consumer that can commit for a group. It joins the group only if the caller
     /// subscribes it to a topic. Blocks.
     pub(crate) fn consumer(&self, group: &str) -> Result<Consumer, Error> {
-        let ClientSettings { group_protocol, session_timeout, .. } = self.settings;
+        let session_timeout = self.settings.session_timeout;
         let session = session_timeout.as_millis().to_string();
         let heartbeat = (session_timeout.as_millis() / 15).to_string();
 
         let mut settings = CONSUMER.to_vec();
         settings.push(("group.id", group));
-        match group_protocol {
+        match self.group_protocol()? {
             GroupProtocol::Consumer => settings.push(("group.protocol", "consumer")),
             GroupProtocol::Classic => settings.extend([
                 ("group.protocol", "classic"),
@@ -471,7 +476,7 @@ mod tests {
             bootstrap_servers: vec![address],
             tls: None,
             sasl: None,
-            group_protocol: GroupProtocol::Consumer,
+            group_protocol: Some(GroupProtocol::Consumer),
             session_timeout: Duration::from_secs(12),
         };
         Client::new(settings, Arc::new(SystemClock::new()), MessageMemory::default())

@@ -95,9 +95,14 @@ impl Setup {
     pub(crate) async fn try_connect(&self) -> Result<Host, OpenError> {
         let Self { topic, addresses, provision, protocol, start, session, clock, section, .. } =
             self;
+        // On this server, that protocol is the default.
+        let protocol = match *protocol {
+            "consumer" => String::new(),
+            other => format!("group_protocol = '{other}'"),
+        };
         let text = format!(
             "[kafka]\nbootstrap_servers = {addresses:?}\nprovision = '{provision}'\n\
-             group_protocol = '{protocol}'\n{session}\n{section}\n\
+             {protocol}\n{session}\n{section}\n\
              [tenants.acme.handlers.work]\ncomponent = 'work.wasm'\n\
              grants.publish.events.kafka.topic = '{topic}-events'\n\
              [subscriptions.orders]\nhandler = 'acme/work'\n\

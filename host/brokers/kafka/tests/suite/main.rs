@@ -17,3 +17,4 @@ mod other_programs;
 mod settings;
 mod takeovers;
 mod topics;
+mod version_3;

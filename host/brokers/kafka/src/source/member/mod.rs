@@ -211,9 +211,10 @@ impl Member<'_> {
         match error.status {
             _ if error.kind == ErrorKind::Gone => return Error::unavailable(SESSION_EXPIRED),
             Some(Code::UnsupportedVersion | Code::UnsupportedFeature)
-                if self.client.settings.group_protocol == GroupProtocol::Consumer =>
+                if self.client.settings.group_protocol != Some(GroupProtocol::Classic) =>
             {
-                error.text += "; for a server before Kafka 4, set `group_protocol = \"classic\"`";
+                error.text +=
+                    "; if the new group protocol is off, set `group_protocol = \"classic\"`";
             }
             Some(Code::OffsetMetadataTooLarge) => {
                 error.text += "; set the servers' offset.metadata.max.bytes to 4096 or more";
