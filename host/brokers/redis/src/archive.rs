@@ -26,11 +26,20 @@ impl Archive {
     /// must not be delivered. It stays pending, and comes again when its lease ends.
     pub(crate) async fn add(&self, client: &Client, stream: &Stream, id: &str) -> Option<String> {
         let (name, limits) = (&stream.name, Limits::of(stream));
-        let copy = format!("{name}:too-large:{id}");
-        let mut script = ARCHIVE.key(name);
-        script.key(&copy).arg("").arg(id);
+        let copy_to = async |copy: String| {
+            let mut script = ARCHIVE.key(name);
+            script.key(&copy).arg("").arg(id);
+            (client.run::<bool>(&script, client.timeouts.publish).await, copy)
+        };
 
-        match client.run::<bool>(&script, client.timeouts.publish).await {
+        let (result, copy) = match copy_to(format!("{name}:too-large:{id}")).await {
+            // In a cluster, a script's keys must have the same hash. Only the braces' content counts.
+            (Err(error), _) if error.status.as_deref() == Some("CROSSSLOT") => {
+                copy_to(format!("{{{name}}}:too-large:{id}")).await
+            }
+            other => other,
+        };
+        match result {
             Ok(exists) => {
                 *self.last_failure.lock() = None;
                 exists.then(|| {

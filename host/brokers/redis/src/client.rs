@@ -21,8 +21,7 @@ use crate::settings::ClientSettings;
 /// A failed command. Its status is the first word of the server's error, such as `NOGROUP`.
 pub(crate) type CallError = pumphouse_broker_common::CallError<String>;
 
-pub(crate) const NO_CLUSTER: &str =
-    "Redis Cluster and Sentinel aren't supported: use the URL of one primary server";
+pub(crate) const NO_CLUSTER: &str = "Sentinel and clusters with several shards aren't supported: use the redis:// URL of one primary server";
 
 /// Sends commands through one connection, which all its callers share. A blocking command would
 /// stop the other callers, so it needs a separate connection from [`Client::connect`].
@@ -197,8 +196,8 @@ fn classify(error: RedisError) -> CallError {
     let (kind, text) = match code {
         "NOGROUP" => (ErrorKind::Missing, detail),
         "NOAUTH" | "WRONGPASS" | "NOPERM" => (ErrorKind::Denied, detail),
-        "MOVED" | "ASK" | "CLUSTERDOWN" => (ErrorKind::Refused, NO_CLUSTER),
-        "ERR" | "WRONGTYPE" => (ErrorKind::Refused, detail),
+        "MOVED" | "ASK" => (ErrorKind::Refused, NO_CLUSTER),
+        "ERR" | "WRONGTYPE" | "CROSSSLOT" => (ErrorKind::Refused, detail),
         // The others describe the server's state, such as LOADING, READONLY, MISCONF and BUSY.
         _ => (ErrorKind::Unavailable, detail),
     };

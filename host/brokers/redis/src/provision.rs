@@ -179,7 +179,7 @@ impl Admin<'_> {
 
         // Valkey has another name for the mode.
         let mode = setting("redis_mode") + &setting("server_mode");
-        if mode == "cluster" || mode == "sentinel" {
+        if mode == "sentinel" || (mode == "cluster" && self.has_several_shards().await) {
             return Err(self.unusable(NO_CLUSTER.to_owned()));
         }
         let version = setting("redis_version");
@@ -197,7 +197,7 @@ impl Admin<'_> {
         let mut warnings = Vec::new();
         if setting("aof_enabled") == "0" {
             warnings.push(
-                "the server has no append-only file, so a restart loses all messages since its last snapshot: set `appendonly yes`".to_owned(),
+                "the server has no append-only file, so a restart loses all messages since its last snapshot: set `appendonly yes`, or, if your service has no such setting, add a replica with automatic failover".to_owned(),
             );
         }
         let policy = setting("maxmemory_policy");
@@ -208,6 +208,12 @@ impl Admin<'_> {
         }
         warnings.extend(self.check_request_limits().await);
         Ok(warnings.into_iter().map(Warning::Setting).collect())
+    }
+
+    /// False if the server doesn't tell. A key of another shard then fails with the same advice.
+    async fn has_several_shards(&self) -> bool {
+        let info = self.try_query::<InfoDict>(cmd("CLUSTER").arg("INFO")).await;
+        info.is_ok_and(|info| info.get::<u32>("cluster_size").is_some_and(|shards| shards > 1))
     }
 
     /// Warns if the server's limits on the size of a request are below our largest message. The

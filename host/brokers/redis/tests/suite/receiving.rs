@@ -27,7 +27,7 @@ against_both!(
 );
 
 /// Adds an entry whose body has this many bytes.
-fn add_large(server: &Server, bytes: usize) {
+pub(crate) fn add_large(server: &Server, bytes: usize) {
     let script = format!("redis.call('XADD', KEYS[1], '*', 'body', string.rep('x', {bytes}))");
     server.run(&["EVAL", &script, "1", "orders"]);
 }

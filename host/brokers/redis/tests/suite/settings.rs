@@ -8,6 +8,7 @@ use pumphouse_test_brokers::Redis;
 use pumphouse_test_support::{ack, assert_each, eventually, reject, request};
 use tempfile::NamedTempFile;
 
+use crate::receiving::add_large;
 use crate::streams::{SOURCE, Streams};
 use crate::{LEASE, REFERENCE, Server, receive_now};
 
@@ -105,15 +106,50 @@ async fn a_wrong_password_is_denied_until_it_is_replaced() {
     streams.open_source().await;
 }
 
+/// Starts a node that has these slots. Returns it with the port of its bus.
+async fn start_node(name: &'static str, slots: &str) -> (Server, u16) {
+    // The default port of the cluster's bus is 10,000 higher, and may be in use.
+    let bus = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let options = ["--cluster-enabled", "yes", "--cluster-port", &bus.to_string()];
+    let server = Server::start(name, &options).await;
+    server.run_line(&format!("CLUSTER ADDSLOTSRANGE {slots}"));
+    (server, bus)
+}
+
+async fn wait_for_cluster(server: &Server) {
+    let is_ready = || format!("{:?}", server.run_line("CLUSTER INFO")).contains("cluster_state:ok");
+    eventually("the cluster", is_ready).await;
+}
+
 #[tokio::test]
-async fn a_node_of_a_cluster_is_refused() {
+async fn a_cluster_with_one_shard_works() {
     for name in ["redis", "valkey"] {
-        // The default port of the cluster's bus is 10,000 higher, and may be in use.
-        let bus = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-        let options = ["--cluster-enabled", "yes", "--cluster-port", &bus.to_string()];
-        let server = Server::start(name, &options).await;
+        let (server, _) = start_node(name, "0 16383").await;
+        wait_for_cluster(&server).await;
+        let streams = Streams::new(&server.url()).await;
+        let source = streams.open_source().await;
+        add_large(&server, 17 << 20);
+        server.add("orders", "small");
+
+        for is_copied in [true, false] {
+            let [delivery] = receive_now(&*source).await.try_into().unwrap();
+            assert_eq!(format!("{delivery:?}").contains("XRANGE {orders}:too-large:"), is_copied);
+            ack(&*source, &delivery).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_cluster_with_two_shards_is_refused() {
+    let (first, _) = start_node("redis", "0 8000").await;
+    let (second, bus) = start_node("redis", "8001 16383").await;
+    let url = second.url();
+    first.run_line(&format!("CLUSTER MEET 127.0.0.1 {} {bus}", url.rsplit(':').next().unwrap()));
+
+    for server in [&first, &second] {
+        wait_for_cluster(server).await;
         let error = open_error(&Streams::new(&server.url()).await).await;
-        assert!(error.contains("Cluster and Sentinel aren't supported"), "{error}");
+        assert!(error.contains("clusters with several shards aren't supported"), "{error}");
     }
 }
 
