@@ -31,8 +31,8 @@ impl Rocketmq {
     /// The topic is missing or differs from `spec`. [`ProvisionError::is_retryable`] if RocketMQ is
     /// unavailable.
     pub async fn sink(&self, spec: SinkSpec) -> Result<Arc<dyn Sink>, ProvisionError> {
-        provision::sink(self, &spec).await?;
-        Ok(Arc::new(TopicSink::new(self, &spec)))
+        let info = provision::sink(self, &spec).await?;
+        Ok(Arc::new(TopicSink::new(self, &spec, info.max_message_bytes)))
     }
 
     /// Repeats the checks of [`source`](Self::source), without creating or logging anything.

@@ -11,8 +11,8 @@ use rocketmq_protocol::{RemotingCommand, RequestCode};
 use crate::calls::CallError;
 use crate::names::ID;
 use crate::routing::write::{Queue, WriteRoute};
-use crate::wire::compress::compress_if_large;
-use crate::wire::outgoing::{WireMessage, check, encode};
+use crate::wire::compress::{MAX_SENT_BYTES, compress_if_large};
+use crate::wire::outgoing::{DEFAULT_MAX_BODY_BYTES, WireMessage, check, encode};
 use crate::{Kind, Rocketmq, SinkSpec, calls};
 
 /// The producer group. RocketMQ only uses it for transactions.
@@ -33,16 +33,19 @@ pub(crate) struct TopicSink {
     /// The name with its namespace.
     topic: CheetahString,
     kind: Kind,
+    /// The brokers' `maxMessageSize`.
+    max_body_bytes: usize,
     rocketmq: Rocketmq,
     route: WriteRoute,
 }
 
 impl TopicSink {
-    pub(crate) fn new(rocketmq: &Rocketmq, spec: &SinkSpec) -> Self {
+    pub(crate) fn new(rocketmq: &Rocketmq, spec: &SinkSpec, max_body_bytes: Option<usize>) -> Self {
         let topic = CheetahString::from(rocketmq.namespaced(&spec.topic));
         Self {
             name: spec.topic.clone(),
             kind: spec.kind,
+            max_body_bytes: max_body_bytes.unwrap_or(DEFAULT_MAX_BODY_BYTES).min(MAX_SENT_BYTES),
             rocketmq: rocketmq.clone(),
             route: WriteRoute::new(rocketmq, topic.clone()),
             topic,
@@ -60,7 +63,7 @@ impl TopicSink {
         // no room for some headers, and appended them to the body.
         let can_shrink = is_copy && wire.body.len() > body_length;
         wire.properties.push((ID.to_owned(), id.clone()));
-        let wire = compress_if_large(wire).await.map_err(|text| {
+        let wire = compress_if_large(wire, self.max_body_bytes).await.map_err(|text| {
             CallError::new(ErrorKind::Refused, text).into_publish_error(&self.name, can_shrink)
         })?;
 
@@ -167,6 +170,6 @@ impl Sink for TopicSink {
     }
 
     fn check(&self, message: &Outgoing) -> Result<(), TextError> {
-        check(message, self.kind, &MessageClientIDSetter::create_uniq_id())
+        check(message, self.kind, &MessageClientIDSetter::create_uniq_id(), self.max_body_bytes)
     }
 }

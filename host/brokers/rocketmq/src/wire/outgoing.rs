@@ -46,8 +46,8 @@ use crate::wire::decompress::MAX_BODY_BYTES;
 /// redeliver the message.
 const MAX_PROPERTIES_BYTES: usize = i16::MAX as usize - 1_024;
 
-/// The broker's default `maxMessageSize`. The sink assumes it, whatever the actual setting is.
-pub(super) const DEFAULT_MAX_BODY_BYTES: usize = 4 * 1024 * 1024;
+/// The broker's default `maxMessageSize`. The sink assumes it if it can't read the setting.
+pub(crate) const DEFAULT_MAX_BODY_BYTES: usize = 4 * 1024 * 1024;
 
 /// Maximum length of a message group in bytes.
 const MAX_GROUP_BYTES: usize = 1_024;
@@ -146,9 +146,14 @@ fn take(message: &mut Outgoing, name: &str) -> Option<Attribute> {
 }
 
 /// Checks a handler's message before the handler's transaction commits. The body must fit the
-/// broker's default limit, because the broker's own refusal would come only after the commit.
-pub(crate) fn check(message: &Outgoing, kind: Kind, id: &str) -> Result<(), TextError> {
-    check_body(&encode(message.clone(), kind, id)?.body, DEFAULT_MAX_BODY_BYTES)
+/// broker's limit, because the broker's own refusal would come only after the commit.
+pub(crate) fn check(
+    message: &Outgoing,
+    kind: Kind,
+    id: &str,
+    max_body_bytes: usize,
+) -> Result<(), TextError> {
+    check_body(&encode(message.clone(), kind, id)?.body, max_body_bytes)
 }
 
 pub(super) fn check_body(body: &Bytes, max: usize) -> Result<(), TextError> {

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use pumphouse_rocketmq::{Rocketmq, RocketmqBroker};
+use pumphouse_contract::Outgoing;
+use pumphouse_rocketmq::{Provision, Rocketmq, RocketmqBroker, SinkSpec};
 use pumphouse_test_brokers::remoting::{RemotingProxy, call, code};
 use pumphouse_test_brokers::{RocketMq, Setup};
 use serde_json::{Value, json};
@@ -133,6 +134,14 @@ async fn each_setting_works_or_causes_a_warning_or_is_refused() {
         (info.retention, info.max_message_bytes),
         (Some(Duration::from_hours(72)), Some(4 << 20))
     );
+
+    // A handler learns of the limit before its commit.
+    configure(&server, "maxMessageSize", "1000").await;
+    let spec = SinkSpec::new("ours", Provision::Validate);
+    let large = Outgoing { body: vec![0; 1_001].into(), ..Outgoing::default() };
+    let error = rocketmq.sink(spec).await.expect("a sink").check(&large).unwrap_err();
+    assert!(error.to_string().contains("limit 1000"), "{error}");
+    configure(&server, "maxMessageSize", &(4 << 20).to_string()).await;
     ours.assert_decides("what the host creates", WORKS).await;
 
     for &(place, setting, value, expected) in TABLE {
