@@ -60,6 +60,9 @@ pub(crate) fn entry_error(code: &str, message: Option<&str>, is_sender_fault: bo
 fn format_error(code: &str, message: &str) -> String {
     match (code, message) {
         ("", "") => "the service gave no reason".to_owned(),
+        (code, message) if code.ends_with("OverLimit") => format!(
+            "{code}: {message}; SQS allows about 120,000 messages in flight, including deferred ones"
+        ),
         (code, "") => code.to_owned(),
         ("", message) => message.to_owned(),
         (code, message) => format!("{code}: {message}"),
@@ -91,7 +94,8 @@ fn classify(code: &str, message: &str) -> ErrorKind {
         | "ThrottlingException"
         | "Throttled"
         | "TooManyRequestsException"
-        | "KmsThrottled" => ErrorKind::Throttled,
+        | "KmsThrottled"
+        | "OverLimit" => ErrorKind::Throttled,
         // These errors are temporary: the next call gets new credentials, and a deleted queue's
         // name is available again after a minute.
         "ExpiredToken"

@@ -16,7 +16,8 @@ use aws_smithy_http_client::tls::TrustStore;
 use pumphouse_broker_common::environment::{check_variables, variable};
 use pumphouse_contract::Clock;
 
-use crate::credentials::RotatingCredentials;
+use crate::credentials::{ExpiryWatcher, RotatingCredentials};
+use crate::provision::RecentChanges;
 use crate::settings::region_of;
 use crate::{SqsError, SqsSettings, Timeouts, http};
 
@@ -53,6 +54,13 @@ pub struct Sqs {
     pub(crate) region: Region,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) size_limits: Arc<SizeLimits>,
+    pub(crate) recent_changes: Arc<RecentChanges>,
+}
+
+/// What all clients of one connection share.
+pub(crate) struct Shared {
+    pub(crate) config: SdkConfig,
+    pub(crate) expiry: ExpiryWatcher,
 }
 
 /// The `MaximumMessageSize` of each destination, by URL or ARN. A running host checks its
@@ -87,7 +95,7 @@ impl Sqs {
         check_variables(&UNTRIMMED_VARIABLES)?;
         let trust = http::load_trust_store(profile_name(&settings)).await?;
         let shared = load_config(&settings, &trust).await?;
-        let region = shared.region().cloned().ok_or(SqsError::NoRegion)?;
+        let region = shared.config.region().cloned().ok_or(SqsError::NoRegion)?;
 
         // Plain HTTP needs no certificates, and some machines have none.
         let endpoint = settings.endpoint.as_deref();
@@ -102,6 +110,7 @@ impl Sqs {
             region,
             clock,
             size_limits: Arc::default(),
+            recent_changes: Arc::default(),
         })
     }
 
@@ -135,7 +144,7 @@ impl Sqs {
 }
 
 /// The SDK's configuration with the host's own identity and region, from the environment alone.
-pub(crate) async fn load_default_config() -> Result<SdkConfig, SqsError> {
+pub(crate) async fn load_default_config() -> Result<Shared, SqsError> {
     let settings = SqsSettings::default();
     check_variables(&UNTRIMMED_VARIABLES)?;
     let trust = http::load_trust_store(profile_name(&settings)).await?;
@@ -149,23 +158,25 @@ fn profile_name(settings: &SqsSettings) -> Option<String> {
     settings.profile.clone().or_else(from_variables)
 }
 
-async fn load_config(settings: &SqsSettings, trust: &TrustStore) -> Result<SdkConfig, SqsError> {
+async fn load_config(settings: &SqsSettings, trust: &TrustStore) -> Result<Shared, SqsError> {
     let from_variables = || variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION"));
     let mut loader = new_loader(settings, trust).identity_cache(IdentityCache::no_cache());
     if let Some(region) = settings.region.clone().or_else(from_variables) {
         loader = loader.region(Region::new(region));
     }
+    let expiry = ExpiryWatcher::default();
     if let (Some(credentials), None) = (&settings.credentials, &settings.profile) {
-        return Ok(loader.credentials_provider(credentials.clone()).load().await);
+        let config = loader.credentials_provider(credentials.clone()).load().await;
+        return Ok(Shared { config, expiry });
     }
 
     let config = loader.load().await;
     let region = config.region().cloned().ok_or(SqsError::NoRegion)?;
     let (settings, trust) = (settings.clone(), trust.clone());
-    let credentials =
-        RotatingCredentials::new(move || credentials_loader(&settings, &trust, &region)).await;
+    let new_loader = move || credentials_loader(&settings, &trust, &region);
+    let credentials = RotatingCredentials::new(expiry.clone(), new_loader).await;
     let credentials = SharedCredentialsProvider::new(credentials);
-    Ok(config.into_builder().credentials_provider(credentials).build())
+    Ok(Shared { config: config.into_builder().credentials_provider(credentials).build(), expiry })
 }
 
 /// The loader that finds the credentials. If the configuration names a profile, only that profile
@@ -196,39 +207,30 @@ fn new_loader(settings: &SqsSettings, trust: &TrustStore) -> ConfigLoader {
     }
 }
 
-fn sqs_client(
-    shared: &SdkConfig,
-    endpoint: Option<&str>,
-    trust: &TrustStore,
-) -> aws_sdk_sqs::Client {
-    let mut builder =
-        aws_sdk_sqs::config::Builder::from(shared).http_client(http::new_client(trust.clone()));
+fn sqs_client(shared: &Shared, endpoint: Option<&str>, trust: &TrustStore) -> aws_sdk_sqs::Client {
+    let mut builder = aws_sdk_sqs::config::Builder::from(&shared.config)
+        .interceptor(shared.expiry.clone())
+        .http_client(http::new_client(trust.clone()));
     if let Some(endpoint) = endpoint {
         builder = builder.endpoint_url(endpoint);
     }
     aws_sdk_sqs::Client::from_conf(builder.build())
 }
 
-fn sns_client(
-    shared: &SdkConfig,
-    endpoint: Option<&str>,
-    trust: &TrustStore,
-) -> aws_sdk_sns::Client {
-    let mut builder =
-        aws_sdk_sns::config::Builder::from(shared).http_client(http::new_client(trust.clone()));
+fn sns_client(shared: &Shared, endpoint: Option<&str>, trust: &TrustStore) -> aws_sdk_sns::Client {
+    let mut builder = aws_sdk_sns::config::Builder::from(&shared.config)
+        .interceptor(shared.expiry.clone())
+        .http_client(http::new_client(trust.clone()));
     if let Some(endpoint) = endpoint {
         builder = builder.endpoint_url(endpoint);
     }
     aws_sdk_sns::Client::from_conf(builder.build())
 }
 
-fn sts_client(
-    shared: &SdkConfig,
-    endpoint: Option<&str>,
-    trust: &TrustStore,
-) -> aws_sdk_sts::Client {
-    let mut builder =
-        aws_sdk_sts::config::Builder::from(shared).http_client(http::new_client(trust.clone()));
+fn sts_client(shared: &Shared, endpoint: Option<&str>, trust: &TrustStore) -> aws_sdk_sts::Client {
+    let mut builder = aws_sdk_sts::config::Builder::from(&shared.config)
+        .interceptor(shared.expiry.clone())
+        .http_client(http::new_client(trust.clone()));
     if let Some(endpoint) = endpoint {
         builder = builder.endpoint_url(endpoint);
     }

@@ -10,7 +10,7 @@ use pumphouse_broker_common::{
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
 
 use crate::name::{is_fifo, short_name};
-use crate::provision::{Admin, CheckedQueue, warnings};
+use crate::provision::{Admin, CheckedQueue, explain_missing, warnings};
 use crate::settings::IsTopic;
 use crate::sink::SqsSink;
 use crate::source::SqsSource;
@@ -117,7 +117,9 @@ impl Connection for Sqs {
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
         Box::pin(async {
             let spec = source.endpoint.settings()?;
-            let (opened, queue) = self.open(spec).await?;
+            let opened = self.open(spec).await;
+            let (opened, queue) =
+                opened.map_err(|it| explain_missing(self, &source.endpoint, it))?;
             Ok(OpenSource { source: opened, info: to_info(source, spec, queue) })
         })
     }
@@ -130,7 +132,8 @@ impl Connection for Sqs {
             if is_topic(sink) {
                 return Ok(self.topic_sink(&sink.name, sink.provision).await?);
             }
-            Ok(self.sink(sink.settings::<SinkSpec>()?.clone()).await?)
+            let opened = self.sink(sink.settings::<SinkSpec>()?.clone()).await;
+            Ok(opened.map_err(|it| explain_missing(self, sink, it))?)
         })
     }
 
@@ -141,7 +144,8 @@ impl Connection for Sqs {
         Box::pin(async {
             let spec = source.endpoint.settings::<SourceSpec>()?.clone();
             let spec = SourceSpec { provision: Provision::Validate, ..spec };
-            let queue = provision::source(&self.for_resource(&spec.queue), &spec).await?;
+            let queue = provision::source(&self.for_resource(&spec.queue), &spec).await;
+            let queue = queue.map_err(|it| explain_missing(self, &source.endpoint, it))?;
             Ok(to_info(source, &spec, queue))
         })
     }
@@ -156,7 +160,8 @@ impl Connection for Sqs {
             }
             let sqs = self.for_resource(&sink.name);
             let admin = Admin::new(&sqs, &sink.name, Provision::Validate);
-            let queue = admin.find_queue(&sink.name).await?.ok_or_else(|| admin.missing_error())?;
+            let queue = admin.find_queue(&sink.name).await?;
+            let queue = queue.ok_or_else(|| explain_missing(self, sink, admin.missing_error()))?;
 
             let max_message_bytes = queue.properties().max_message_bytes;
             if let Some(max_bytes) = max_message_bytes {

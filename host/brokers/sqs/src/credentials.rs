@@ -3,28 +3,60 @@
 
 use std::fmt;
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
 use aws_config::ConfigLoader;
 use aws_credential_types::Credentials;
 use aws_credential_types::provider::error::CredentialsError;
 use aws_credential_types::provider::{ProvideCredentials, SharedCredentialsProvider, future};
+use aws_sdk_sqs::config::interceptors::AfterDeserializationInterceptorContextRef;
+use aws_sdk_sqs::config::{ConfigBag, Intercept, RuntimeComponents};
+use aws_sdk_sqs::error::BoxError;
 use pumphouse_broker_common::environment::{WatchedFiles, variable};
 use tokio::sync::Mutex;
-use tokio::time::Instant;
 
 /// The variables that name the shared files, and the files' default names.
 const FILES: [(&str, &str); 2] =
     [("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials"), ("AWS_CONFIG_FILE", "~/.aws/config")];
 
-/// How long before their expiry credentials are renewed.
-const EXPIRY_MARGIN: Duration = Duration::from_secs(30);
+/// How long before their expiry credentials are renewed. That leaves time for a clock that is
+/// behind, and for more tries. Short-lived ones are renewed after half of their time.
+const EXPIRY_MARGIN: Duration = Duration::from_secs(5 * 60);
 /// How long credentials without an expiry are used. The same as in the SDK.
 const MAX_AGE: Duration = Duration::from_secs(15 * 60);
+
+/// Notices that AWS has answered `ExpiredToken`, although the credentials seemed valid.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ExpiryWatcher(Arc<AtomicBool>);
+
+impl Intercept for ExpiryWatcher {
+    fn name(&self) -> &'static str {
+        "ExpiryWatcher"
+    }
+
+    fn read_after_deserialization(
+        &self,
+        context: &AfterDeserializationInterceptorContextRef<'_>,
+        _: &RuntimeComponents,
+        _: &mut ConfigBag,
+    ) -> Result<(), BoxError> {
+        let response = context.response();
+        if response.status().is_client_error()
+            && let Some(body) = response.body().bytes()
+            && String::from_utf8_lossy(body).contains("ExpiredToken")
+        {
+            self.0.store(true, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+}
 
 /// Caches credentials until they expire or their files change. It replaces the SDK's cache.
 pub(crate) struct RotatingCredentials {
     new_loader: Box<dyn Fn() -> ConfigLoader + Send + Sync>,
+    expiry: ExpiryWatcher,
     state: Mutex<CredentialCache>,
 }
 
@@ -33,16 +65,20 @@ struct CredentialCache {
     /// The SDK's chain of providers, which keeps what it has read from the files. `None` after the
     /// files have changed, and after a failure.
     chain: Option<SharedCredentialsProvider>,
-    /// The last credentials, and when to renew them.
-    cached: Option<(Credentials, Instant)>,
+    /// The last credentials, and when to renew them. That is a time on the wall clock, which goes on
+    /// while the machine sleeps.
+    cached: Option<(Credentials, SystemTime)>,
 }
 
 impl RotatingCredentials {
-    pub(crate) async fn new(new_loader: impl Fn() -> ConfigLoader + Send + Sync + 'static) -> Self {
+    pub(crate) async fn new(
+        expiry: ExpiryWatcher,
+        new_loader: impl Fn() -> ConfigLoader + Send + Sync + 'static,
+    ) -> Self {
         let paths = FILES.into_iter().filter_map(|(name, default)| find_file(name, default));
         let files = WatchedFiles::new(paths.collect()).await;
         let state = Mutex::new(CredentialCache { files, chain: None, cached: None });
-        Self { new_loader: Box::new(new_loader), state }
+        Self { new_loader: Box::new(new_loader), expiry, state }
     }
 
     async fn current(&self) -> Result<Credentials, CredentialsError> {
@@ -51,15 +87,22 @@ impl RotatingCredentials {
             tracing::info!("AWS credentials or configuration file changed");
             (state.chain, state.cached) = (None, None);
         }
+        if self.expiry.0.swap(false, Ordering::Relaxed) {
+            (state.chain, state.cached) = (None, None);
+        }
         if let Some((credentials, renew_at)) = &state.cached
-            && Instant::now() < *renew_at
+            && SystemTime::now() < *renew_at
         {
             return Ok(credentials.clone());
         }
 
         // Boxed so that loading doesn't enlarge every request's future.
-        let credentials = Box::pin(self.load(&mut state)).await?;
-        state.cached = Some((credentials.clone(), Instant::now() + time_to_use(&credentials)));
+        let credentials = Box::pin(self.load(&mut state)).await.or_else(|error| {
+            // Until they expire, the old credentials outlast a failed renewal.
+            let old = state.cached.take().map(|(old, _)| old);
+            old.filter(|it| it.expiry() > Some(SystemTime::now())).ok_or(error)
+        })?;
+        state.cached = Some((credentials.clone(), SystemTime::now() + time_to_use(&credentials)));
         Ok(credentials)
     }
 
@@ -103,7 +146,8 @@ fn find_file(variable_name: &str, default: &str) -> Option<PathBuf> {
 
 fn time_to_use(credentials: &Credentials) -> Duration {
     let Some(expiry) = credentials.expiry() else { return MAX_AGE };
-    expiry.duration_since(SystemTime::now()).unwrap_or_default().saturating_sub(EXPIRY_MARGIN)
+    let remaining = expiry.duration_since(SystemTime::now()).unwrap_or_default();
+    remaining.saturating_sub(EXPIRY_MARGIN).max(remaining / 2)
 }
 
 /// Removes white space around each part of the credentials. Fails if the key id or the token still

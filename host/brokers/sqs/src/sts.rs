@@ -3,6 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use aws_sdk_sts::Client;
+use aws_sdk_sts::config::Builder;
 use pumphouse_contract::ports::{AwsKeys, AwsRole, BoxFuture, Sts, StsError};
 use pumphouse_contract::{TextError, text_error};
 use tokio::sync::OnceCell;
@@ -66,7 +67,9 @@ impl StsClient {
 
 async fn connect() -> Result<Client, TextError> {
     match client::load_default_config().await {
-        Ok(config) => Ok(Client::new(&config)),
+        Ok(client::Shared { config, expiry }) => {
+            Ok(Client::from_conf(Builder::from(&config).interceptor(expiry).build()))
+        }
         Err(SqsError::NoRegion) => {
             Err("the host has no region; set AWS_REGION, or a region in the profile".into())
         }

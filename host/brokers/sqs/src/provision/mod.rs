@@ -1,6 +1,7 @@
 //! Creates and checks queues, topics and subscriptions before use. May add a missing redrive policy
 //! or access policy to a queue, but overwrites nothing.
 
+mod changes;
 mod policy;
 mod queue;
 mod topic;
@@ -8,7 +9,8 @@ pub(crate) mod warnings;
 
 use pumphouse_broker_common::Warning;
 
-pub(crate) use self::queue::Admin;
+pub(crate) use self::changes::RecentChanges;
+pub(crate) use self::queue::{Admin, explain_missing};
 use self::queue::{RedrivePolicy, missing};
 use crate::{Provision, ProvisionError, QueueProperties, SourceSpec, Sqs};
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use aws_sdk_sqs::config::http::HttpResponse;
 use aws_sdk_sqs::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_sqs::types::QueueAttributeName;
-use pumphouse_broker_common::{Difference, none_if_missing};
+use pumphouse_broker_common::{Difference, Endpoint, none_if_missing};
 use serde_json::{Value, json};
 
 use crate::calls::{CallError, call_aws};
@@ -45,8 +45,11 @@ impl<'a> Admin<'a> {
         let request = self.sqs.client.get_queue_attributes().queue_url(&url);
         let response = self.call(request.attribute_names(QueueAttributeName::All).send()).await;
         let response = none_if_missing(response).map_err(self.error_of("GetQueueAttributes"))?;
-        Ok(response
-            .map(|response| Queue { url, attributes: response.attributes.unwrap_or_default() }))
+        let Some(response) = response else { return Ok(None) };
+
+        let mut attributes = response.attributes.unwrap_or_default();
+        self.sqs.recent_changes.complete(&url, &mut attributes);
+        Ok(Some(Queue { url, attributes }))
     }
 
     /// Finds or creates a queue that the host sends to, or the dead-letter queue of a redrive
@@ -99,7 +102,11 @@ impl<'a> Admin<'a> {
             Err(error) if error.status.as_deref().is_some_and(already_exists) => {}
             Err(error) => return Err(error.into_provision_error(self.resource, "CreateQueue")),
         }
-        self.find_queue(name).await
+
+        // SQS needs about a second until it shows a new queue. The caller tries again later.
+        let text = "the new queue isn't visible yet";
+        let queue = self.find_queue(name).await?;
+        queue.map(Some).ok_or_else(|| self.error_of("CreateQueue")(CallError::unavailable(text)))
     }
 
     pub(super) async fn set_attribute(
@@ -109,8 +116,10 @@ impl<'a> Admin<'a> {
         value: String,
     ) -> Result<(), ProvisionError> {
         let request = self.sqs.client.set_queue_attributes().queue_url(&queue.url);
-        let response = self.call(request.attributes(name, value).send()).await;
-        response.map(drop).map_err(self.error_of("SetQueueAttributes"))
+        let response = self.call(request.attributes(name.clone(), &value).send()).await;
+        response.map_err(self.error_of("SetQueueAttributes"))?;
+        self.sqs.recent_changes.add(&queue.url, name, value);
+        Ok(())
     }
 
     pub(super) async fn call<T, E: ProvideErrorMetadata + Error + 'static>(
@@ -137,7 +146,33 @@ pub(super) fn missing(kind: &str, name: &str) -> Difference {
     if name == short_name(name) {
         return Difference::missing(kind, name);
     }
-    Difference::Other(format!("{kind} {name} does not exist: create it"))
+    Difference::Other(format!(
+        "{kind} {name} does not exist, or the host may not see it: create it, or correct the permissions"
+    ))
+}
+
+/// SQS also reports a queue as missing if it is in another region, or if the caller may not see it.
+/// Adds those causes to the error, unless the host is going to create the queue.
+pub(crate) fn explain_missing(
+    sqs: &Sqs,
+    endpoint: &Endpoint,
+    mut error: ProvisionError,
+) -> ProvisionError {
+    let region = sqs.for_resource(&endpoint.name).region;
+    if let ProvisionError::Differs { differences, .. } = &mut error
+        && endpoint.provision != Provision::Create
+    {
+        for difference in differences {
+            if let Difference::Missing(queue) = difference
+                && queue.trim_start_matches("dead-letter ").starts_with("queue ")
+            {
+                *difference = Difference::Other(format!(
+                    "{queue} does not exist in {region}, or the host lacks sqs:GetQueueUrl on it: correct the region or the permission, create the queue, or set provision = \"create\""
+                ));
+            }
+        }
+    }
+    error
 }
 
 fn already_exists(code: &str) -> bool {

@@ -7,7 +7,7 @@ use pumphouse_broker_common::{Difference, Warning, none_if_missing};
 
 use super::policy::{allows, denies, policy_for};
 use super::queue::{Admin, Queue, missing};
-use super::warnings::of_subscription;
+use super::warnings::{of_sizes, of_subscription};
 use crate::name::{Arn, is_fifo, topic_arn};
 use crate::{Envelope, ProvisionError};
 
@@ -16,6 +16,11 @@ const RAW_DELIVERY: &str = "RawMessageDelivery";
 const MAX_PAGES: usize = 1_000;
 /// The limit of a topic that reports no `MaximumMessageSize`.
 const DEFAULT_MAX_MESSAGE_BYTES: usize = 256 << 10;
+
+fn max_message_bytes(attributes: &HashMap<String, String>) -> usize {
+    let max_bytes = attributes.get("MaximumMessageSize").and_then(|text| text.parse().ok());
+    max_bytes.unwrap_or(DEFAULT_MAX_MESSAGE_BYTES)
+}
 
 impl Admin<'_> {
     /// Creates or checks the topic, the queue's access policy and the subscription. Returns the
@@ -32,9 +37,10 @@ impl Admin<'_> {
             None if self.may_create => self.create_topic(topic).await?,
             None => topic_arn(queue.arn(), topic),
         };
-        if self.topic_attributes(&arn).await?.is_none() {
+        let Some(attributes) = self.topic_attributes(&arn).await? else {
             return Ok(vec![missing("topic", topic)]);
-        }
+        };
+        warnings.extend(of_sizes(&arn, max_message_bytes(&attributes), queue));
         let access = self.ensure_access_policy(&arn, queue).await?;
         let subscription = self.ensure_subscription(&arn, queue, envelope, warnings).await?;
         Ok(access.into_iter().chain(subscription).collect())
@@ -79,8 +85,7 @@ impl Admin<'_> {
                 return Err(ProvisionError::Differs { resource: topic.to_owned(), differences });
             }
         };
-        let max_bytes = attributes.get("MaximumMessageSize").and_then(|text| text.parse().ok());
-        Ok(max_bytes.unwrap_or(DEFAULT_MAX_MESSAGE_BYTES))
+        Ok(max_message_bytes(&attributes))
     }
 
     /// Warns if messages for a topic would have to wait for a subscriber.

@@ -16,8 +16,6 @@ const MIN_RETENTION: Duration = Duration::from_hours(24);
 /// The KMS key that AWS manages for SQS. Everybody in the account may use it through SQS, but other
 /// services, such as SNS, can't use it.
 const AWS_MANAGED_KEY: &str = "alias/aws/sqs";
-/// The size of the largest message that a topic takes by default.
-const SNS_MAX_MESSAGE_BYTES: usize = 256 * 1024;
 
 /// The warnings that apply to any queue, whether it is a source or a destination.
 pub(crate) fn of_queue(queue: &Queue) -> Vec<Warning> {
@@ -73,6 +71,15 @@ pub(super) fn of_redrive_target(queue: &Queue, target: &Queue) -> Option<Warning
     )))
 }
 
+/// Warns if a topic takes messages that are too large for its queue.
+pub(super) fn of_sizes(topic: &str, topic_bytes: usize, queue: &Queue) -> Option<Warning> {
+    let bytes = queue.properties().max_message_bytes.filter(|bytes| *bytes < topic_bytes)?;
+    Some(Setting(format!(
+        "queue {} has a MaximumMessageSize of {bytes}, so larger messages of topic {topic} never arrive: raise it to at least {topic_bytes}",
+        queue.name()
+    )))
+}
+
 /// The warnings for a queue that is subscribed to a topic. `attributes` are those of the
 /// subscription.
 pub(super) fn of_subscription(
@@ -84,11 +91,6 @@ pub(super) fn of_subscription(
     if queue.attribute(&KmsMasterKeyId).is_some_and(|key| key.ends_with(AWS_MANAGED_KEY)) {
         warnings.push(Setting(format!(
             "queue {name} has the KmsMasterKeyId {AWS_MANAGED_KEY}, which SNS can't use, so nothing arrives from topic {topic}: use your own key, or SqsManagedSseEnabled"
-        )));
-    }
-    if let Some(bytes @ ..SNS_MAX_MESSAGE_BYTES) = queue.properties().max_message_bytes {
-        warnings.push(Setting(format!(
-            "queue {name} has a MaximumMessageSize of {bytes}, so larger messages of topic {topic} never arrive: raise it to at least {SNS_MAX_MESSAGE_BYTES}"
         )));
     }
     if attributes.get("RedrivePolicy").is_some_and(|it| it.contains("deadLetterTargetArn")) {

@@ -3,7 +3,7 @@
 //! A process can't safely change its own environment, so each test runs itself again in a child
 //! process.
 
-use std::path::Path;
+use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{Credentials, Provision, SinkSpec, SourceSpec, Sqs, SqsError, SqsSettings};
 use pumphouse_test_brokers::Certificate;
+use pumphouse_test_brokers::sqs::SqsProxy;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -119,49 +120,53 @@ async fn a_missing_region_is_an_error() {
     run_in_child("a_missing_region_is_an_error", &[]);
 }
 
-/// The credentials come from a program in the profile, and expire.
+/// The credentials come from a program in the profile, which adds a line to a file each time.
 #[tokio::test]
-async fn credentials_of_the_default_chain_are_renewed() {
+async fn credentials_are_renewed_before_they_expire_or_when_aws_says_that_they_have() {
     if let Ok(queue) = std::env::var(CHILD) {
-        let sqs = Sqs::connect(from_environment(), Arc::new(SystemClock::new()))
-            .await
-            .expect("a connection");
-        return round_trip(&sqs, &queue).await;
-    }
-    let endpoint = common::fauxqs().await;
-    let folder = std::env::temp_dir().join(format!("pumphouse-sqs-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).expect("a folder");
-    let calls = folder.join("calls");
-    let profile = profile(&folder, &calls);
-    let variables = [
-        ("AWS_ENDPOINT_URL", endpoint.as_str()),
-        ("AWS_CONFIG_FILE", profile.as_str()),
-        ("AWS_SHARED_CREDENTIALS_FILE", "/dev/null"),
-    ];
-    run_in_child("credentials_of_the_default_chain_are_renewed", &variables);
-    let fetched = std::fs::read_to_string(&calls).expect("the program was called").lines().count();
-    std::fs::remove_dir_all(&folder).expect("removed");
-    // Without renewal, the program would run at most once for each of the host's two SQS clients.
-    assert!(fetched > 2, "{fetched}");
-}
+        let folder = PathBuf::from(std::env::var("FOLDER").unwrap());
+        let calls = || std::fs::read_to_string(folder.join("calls")).unwrap().lines().count();
+        let lasts = |seconds: &str| std::fs::write(folder.join("seconds"), seconds).unwrap();
+        let proxy = SqsProxy::start(&std::env::var("SERVER").unwrap()).await.unwrap();
+        let settings = SqsSettings { endpoint: Some(proxy.endpoint()), ..from_environment() };
+        let sqs = Sqs::connect(settings, Arc::new(SystemClock::new())).await.unwrap();
 
-/// Writes a profile whose credentials come from a script, and returns its path. The script adds a
-/// line to `calls` each time. Its credentials expire so soon that the host always renews them.
-fn profile(folder: &Path, calls: &Path) -> String {
-    let program = folder.join("program.sh");
-    let script = format!(
-        r#"echo called >> {calls}
-ends=$(date -u -d '+5 seconds' +%Y-%m-%dT%H:%M:%SZ)
-echo "{{\"Version\": 1, \"AccessKeyId\": \"a\", \"SecretAccessKey\": \"s\", \"SessionToken\": \"t\", \"Expiration\": \"$ends\"}}"
-"#,
-        calls = calls.display()
-    );
-    std::fs::write(&program, script).expect("a program");
-    let path = folder.join("config");
+        lasts("3600");
+        round_trip(&sqs, &queue).await;
+        assert_eq!(calls(), 1);
+
+        lasts("4");
+        proxy.on("GetQueueUrl").times(1).error(403, "ExpiredToken", "too old");
+        assert!(sqs.source(SourceSpec::new(&queue, Provision::Create)).await.is_err());
+        round_trip(&sqs, &queue).await;
+        assert!(calls() > 1);
+
+        let before = calls();
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        round_trip(&sqs, &queue).await;
+        return assert!(calls() > before);
+    }
+
+    let folder = tempfile::tempdir().unwrap();
+    let script = r#"echo called >> "$FOLDER/calls"
+ends=$(date -u -d "+$(cat "$FOLDER/seconds") seconds" +%Y-%m-%dT%H:%M:%SZ)
+echo "{\"Version\": 1, \"AccessKeyId\": \"a\", \"SecretAccessKey\": \"s\", \"Expiration\": \"$ends\"}"
+"#;
+    let (program, profile) = (folder.path().join("program.sh"), folder.path().join("config"));
     let text =
         format!("[default]\nregion = eu-west-1\ncredential_process = sh {}\n", program.display());
-    std::fs::write(&path, text).expect("a profile");
-    path.display().to_string()
+    std::fs::write(&program, script).unwrap();
+    std::fs::write(&profile, text).unwrap();
+    let variables = [
+        ("SERVER", &*common::fauxqs().await),
+        ("FOLDER", folder.path().to_str().unwrap()),
+        ("AWS_CONFIG_FILE", profile.to_str().unwrap()),
+        ("AWS_SHARED_CREDENTIALS_FILE", "/dev/null"),
+    ];
+    run_in_child(
+        "credentials_are_renewed_before_they_expire_or_when_aws_says_that_they_have",
+        &variables,
+    );
 }
 
 /// A connection with settings from the environment, and the port that gets its requests.

@@ -22,6 +22,7 @@ against_both!(
     entries_of_a_batch_fail_separately,
     c_6_a_missing_count_is_unreadable,
     an_unanswered_receive_times_out,
+    too_many_messages_in_flight_are_no_missing_permission,
     an_unanswered_settlement_times_out,
     an_unconfirmed_publish_fails,
     a_failed_request_fails_every_entry,
@@ -254,4 +255,16 @@ async fn a_twelve_hour_delay_is_reduced_by_the_time_since_the_receive() {
     let sent = fixture.proxy.requests().first().expect("a request").clone();
     let seconds = sent["Entries"][0]["VisibilityTimeout"].as_u64().expect("seconds");
     assert!((43_100..=43_198).contains(&seconds), "{seconds}");
+}
+
+async fn too_many_messages_in_flight_are_no_missing_permission(endpoint: &str) {
+    let Fixture { proxy, source, .. } = Fixture::new(endpoint).await;
+    proxy.on("ReceiveMessage").error(403, "OverLimit", "too many");
+
+    let error = source.receive(request(1, ARRIVAL_TIMEOUT, LEASE)).await.unwrap_err();
+
+    assert!(
+        matches!(&error, ReceiveError::Unavailable(_, text) if text.contains("deferred")),
+        "{error}"
+    );
 }

@@ -1,9 +1,9 @@
 //! Tests how the host reacts to each attribute that somebody else can set on a queue or a
 //! subscription. Runs against fauxqs, an emulator of SQS and SNS.
 
-use pumphouse_sqs::SqsBroker;
-use pumphouse_test_brokers::raw;
+use pumphouse_sqs::{Provision, SourceSpec, SqsBroker};
 use pumphouse_test_brokers::sqs::SqsProxy;
+use pumphouse_test_brokers::{TcpProxy, raw};
 use serde_json::json;
 
 use self::Place::{Destination, FifoSource, RedriveTarget, Source, SubscribedSource, Subscription};
@@ -133,11 +133,53 @@ async fn s_7_the_depth_of_a_redrive_target_that_cannot_be_read_is_unknown() {
 }
 
 #[tokio::test]
-async fn only_what_the_host_can_create_is_reported_as_missing() {
+async fn a_missing_queue_may_be_hidden_or_in_another_region() {
     let (endpoint, name) = (fauxqs().await, unique("absent"));
     let arn = format!("arn:aws:sqs:us-east-1:000000000000:{name}");
-    for (queue, expected) in [(name, Missing("queue")), (arn, Refuses("does not exist"))] {
+    for (queue, expected) in [
+        (name, Refuses("in us-east-1, or the host lacks sqs:GetQueueUrl")),
+        (arn, Refuses("or the host may not see it")),
+    ] {
         let keys = format!("source.sqs.queue = '{queue}'\ndead_letter.sqs.queue = 'dead'");
         subject(&endpoint, "validate", &keys).await.assert_decides(&queue, &[expected]).await;
     }
+}
+
+#[tokio::test]
+async fn a_queue_must_take_the_largest_message_of_its_topic() {
+    let (endpoint, name) = (fauxqs().await, unique("large"));
+    let keys = create(&endpoint, &name, SubscribedSource).await;
+    set(&endpoint, &name, SubscribedSource, "MaximumMessageSize", "262144").await;
+    let topic = format!("arn:aws:sns:us-east-1:000000000000:{name}");
+    // The emulator lacks this attribute, so a proxy makes it from another one of the same length.
+    let input = [
+        ("TopicArn", &*topic),
+        ("AttributeName", "DisplayName"),
+        ("AttributeValue", "-------1048576"),
+    ];
+    assert_eq!(raw::sns(&endpoint, "SetTopicAttributes", &input).await.unwrap().status, 200);
+    let proxy = TcpProxy::start(endpoint.trim_start_matches("http://")).await.unwrap();
+    let [old, new] = ["DisplayName</key><value>-------", "MaximumMessageSize</key><value>"];
+    proxy.replace_in_answers(old.into(), new.into());
+
+    let subject = subject(&format!("http://{}", proxy.address()), "validate", &keys).await;
+    subject.assert_decides("a large topic", &[Warns("at least 1048576")]).await;
+}
+
+/// `CreateQueue` and `SetQueueAttributes` in SQS's API reference state these delays.
+#[tokio::test]
+async fn a_new_queue_and_its_policy_may_appear_late() {
+    let (endpoint, name) = (fauxqs().await, unique("late"));
+    let proxy = SqsProxy::start(&endpoint).await.expect("a proxy");
+    proxy.on("GetQueueUrl").times(2).error(400, "QueueDoesNotExist", "not yet");
+    proxy.on("GetQueueAttributes").rewrite(|_, response| {
+        response["Attributes"].as_object_mut().unwrap().remove("Policy");
+    });
+    let sqs = connect(&proxy.endpoint()).await;
+    let spec = SourceSpec { topic: Some(name.clone()), ..SourceSpec::new(name, Provision::Create) };
+
+    assert!(sqs.source(spec.clone()).await.err().expect("too early").is_retryable());
+
+    sqs.source(spec.clone()).await.expect("opened");
+    sqs.source(SourceSpec { provision: Provision::Validate, ..spec }).await.expect("valid");
 }
