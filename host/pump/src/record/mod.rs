@@ -161,8 +161,9 @@ impl Recorder {
     /// confirmed the decision, because until then the message may come back.
     pub(crate) fn confirmed(&self, message: &Message, decision: &Decision) {
         self.activity.record_done(decision);
-        if *decision == Decision::Ack && !self.is_for_unmatched() {
-            self.activity.results.record_success(&message.id, self.subscription().clock.mono());
+        if let (Decision::Ack, Some(handler)) = (decision, &self.handler) {
+            let now = self.subscription().clock.mono();
+            self.activity.results.record_success(&message.id, handler.version().digest(), now);
         }
     }
 

@@ -54,6 +54,8 @@ pub(crate) struct RecentResults(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
+    /// The version that the results belong to.
+    digest: String,
     /// The seconds that have results, oldest first.
     seconds: VecDeque<Second>,
     failures: Option<Box<Failures>>,
@@ -71,8 +73,6 @@ struct Second {
 
 #[derive(Debug)]
 struct Failures {
-    /// The version that has failed.
-    digest: String,
     expires_at: Mono,
     last_cause: String,
     /// Maps the hash of each failed message's id to the second in which its failure is counted. A
@@ -90,8 +90,10 @@ struct Failures {
 }
 
 impl RecentResults {
-    pub(crate) fn record_success(&self, message_id: &str, now: Mono) {
+    /// `digest` is that of the handler's current version, as in the other methods.
+    pub(crate) fn record_success(&self, message_id: &str, digest: &str, now: Mono) {
         let mut state = self.0.lock();
+        state.forget_outdated(digest, now);
         if let Some(failures) = &mut state.failures {
             (failures.streak, failures.stall_before_rejection) = (None, None);
             let id = state.hasher.hash_one(message_id);
@@ -100,7 +102,6 @@ impl RecentResults {
         state.count(Second { at: now.0.as_secs(), succeeded: 1, failed: 0 });
     }
 
-    /// `digest` is that of the handler's current version.
     pub(crate) fn record_failure(&self, failure: Failure<'_>, digest: &str, now: Mono) {
         let mut state = self.0.lock();
         state.forget_outdated(digest, now);
@@ -112,7 +113,7 @@ impl RecentResults {
         }
 
         let stalled_for = state.stalled_for(now);
-        let failures = state.failures.get_or_insert_with(|| Box::new(Failures::new(digest, now)));
+        let failures = state.failures.get_or_insert_with(|| Box::new(Failures::new(now)));
         if failure.is_counted && failures.counted_at.len() < MAX_FAILED_IDS {
             failures.counted_at.insert(id, at);
         }
@@ -132,7 +133,7 @@ impl RecentResults {
     }
 
     /// Returns the binding's condition, and a text for the status. `None` if the binding is
-    /// healthy. `digest` is that of the handler's current version.
+    /// healthy.
     pub(crate) fn problem(&self, digest: &str, now: Mono) -> Option<(Condition, String)> {
         let mut state = self.0.lock();
         state.forget_outdated(digest, now);
@@ -202,9 +203,12 @@ impl State {
         }
     }
 
-    /// Forgets the failures if they have expired, or belong to another version.
+    /// Forgets all results of another version, and the failures if they have expired.
     fn forget_outdated(&mut self, digest: &str, now: Mono) {
-        if self.failures.take_if(|it| it.digest != digest || it.expires_at < now).is_some() {
+        if self.digest != digest {
+            *self = Self { digest: digest.to_owned(), ..Self::default() };
+        }
+        if self.failures.take_if(|it| it.expires_at < now).is_some() {
             self.seconds.iter_mut().for_each(|second| second.failed = 0);
         }
     }
@@ -220,9 +224,8 @@ impl State {
 }
 
 impl Failures {
-    fn new(digest: &str, now: Mono) -> Self {
+    fn new(now: Mono) -> Self {
         Self {
-            digest: digest.to_owned(),
             expires_at: now,
             last_cause: String::new(),
             counted_at: HashMap::new(),
