@@ -15,7 +15,7 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// `name` is `redis` or `valkey`. `options` are those of the server's command line.
+    /// `name` is that of a folder here. `options` are those of the server's command line.
     pub(crate) async fn start(name: &str, options: &[&str]) -> Self {
         let service = Service::start_from_broker_folder(name, options).await;
         let server = Self { service: service.expect("the server starts") };

@@ -9,7 +9,7 @@ use pumphouse_test_support::{ack, body, outgoing, reject, release, request};
 use crate::streams::{SOURCE, Streams};
 use crate::{LEASE, Server, receive_now};
 
-against_both!(
+against_each!(
     trimmed_entries_are_counted_unless_they_were_acknowledged,
     deleted_entries_that_nobody_has_read_are_counted_once,
     a_replaced_stream_is_reported,

@@ -8,10 +8,13 @@
 )]
 
 /// Runs each test against a new server of each kind.
-macro_rules! against_both {
+macro_rules! against_each {
     ($($test:ident),+ $(,)?) => {
         mod on_redis {
             $(#[tokio::test] async fn $test() { super::$test(crate::Server::start("redis", &[]).await).await })+
+        }
+        mod on_redis_7 {
+            $(#[tokio::test] async fn $test() { super::$test(crate::Server::start("redis-7", &[]).await).await })+
         }
         mod on_valkey {
             $(#[tokio::test] async fn $test() { super::$test(crate::Server::start("valkey", &[]).await).await })+

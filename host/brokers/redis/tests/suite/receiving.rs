@@ -12,7 +12,7 @@ use serde_json::json;
 use crate::streams::{SOURCE, Streams};
 use crate::{LEASE, Server, receive_now};
 
-against_both!(
+against_each!(
     a_new_group_starts_where_the_configuration_says,
     an_acknowledged_entry_stays_for_other_groups_and_leaves_the_depth,
     a_removed_dead_letter_is_deleted,

@@ -12,7 +12,7 @@ use crate::receiving::add_large;
 use crate::streams::{SOURCE, Streams};
 use crate::{LEASE, REFERENCE, Server, receive_now};
 
-against_both!(
+against_each!(
     settings_that_can_lose_messages_are_warnings,
     the_documented_user_may_do_everything,
     missing_permissions_are_named_before_anything_is_received,
