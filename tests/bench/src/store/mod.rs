@@ -61,25 +61,28 @@ async fn measure(options: &Options) -> Result<Vec<Row>> {
 
     // Each message also pays for purging its mark.
     let removal = remove_marks(server).await?;
-    let per_core = |work: Work| 1e6 / (work.cpu + removal.cpu);
-    let wal = |work: Work| 1_000.0 * (work.wal_bytes + removal.wal_bytes) / 1e6;
+    let per_core = |work: &Work| 1e6 / (work.cpu + removal.cpu);
+    let wal = |work: &Work| 1_000.0 * (work.wal_bytes + removal.wal_bytes) / 1e6;
     let disk = 1_000.0 * 86_400.0 * bytes_per_mark / 1e9;
 
-    // A host's heartbeats don't depend on its messages, so a slow machine would count more of them
-    // for each message.
-    let idle_rate = idle.statements / idle.seconds;
-    let statements = |work: Work| (work.statements - idle_rate * work.seconds).max(0.0);
+    // Leave out the kinds of statements that an idle host sends too. Their number depends on the
+    // time, so a slow machine would count more of them for each message.
+    let statements = |work: &Work| {
+        let own = work.statements.iter().filter(|(id, _)| !idle.statements.contains_key(id));
+        own.fold(0.0, |sum, (_, calls)| sum + calls)
+    };
+    let idle_rate = idle.statements.values().sum::<f64>() / idle.seconds;
 
     let results = [
-        ("message without deduplication: statements", statements(plain), ""),
-        ("message at concurrency 1: statements", statements(serial), ""),
-        ("message at concurrency 256: statements", statements(batched), ""),
+        ("message without deduplication: statements", statements(&plain), ""),
+        ("message at concurrency 1: statements", statements(&serial), ""),
+        ("message at concurrency 256: statements", statements(&batched), ""),
         ("second of an idle host: statements", idle_rate, ""),
-        ("estimate: messages per database core, not batched", per_core(serial), "/s"),
-        ("estimate: messages per database core, batched", per_core(batched), "/s"),
+        ("estimate: messages per database core, not batched", per_core(&serial), "/s"),
+        ("estimate: messages per database core, batched", per_core(&batched), "/s"),
         ("estimate: idle hosts per database core", 1e6 / idle.cpu, ""),
-        ("estimate: WAL for 1,000 messages/s, small table", wal(batched), "MB/s"),
-        ("estimate: WAL for 1,000 messages/s, large table", wal(after_checkpoint), "MB/s"),
+        ("estimate: WAL for 1,000 messages/s, small table", wal(&batched), "MB/s"),
+        ("estimate: WAL for 1,000 messages/s, large table", wal(&after_checkpoint), "MB/s"),
         ("estimate: disk for 1,000 marks/s that last a day", disk, "GB"),
     ];
     Ok(results.map(|(label, value, unit)| Row::new(label, [figure(value, unit)])).into())

@@ -21,9 +21,9 @@ const SETTINGS: [&str; 5] = [
 ];
 
 const COUNTERS: &str = "
-    SELECT (SELECT coalesce(sum(calls), 0)::float8 FROM pg_stat_statements),
-        (pg_current_wal_insert_lsn() - '0/0')::float8,
+    SELECT (pg_current_wal_insert_lsn() - '0/0')::float8,
         ARRAY(SELECT pid FROM pg_stat_activity WHERE pid != pg_backend_pid())";
+const STATEMENTS: &str = "SELECT queryid, sum(calls)::float8 FROM pg_stat_statements GROUP BY 1";
 
 /// A new store has finished its first purge if the server gets no statement for this long.
 const QUIET_TIME: Duration = Duration::from_millis(100);
@@ -36,9 +36,10 @@ pub(super) struct Server {
 }
 
 /// The server's work for each message, key or second.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug)]
 pub(super) struct Work {
-    pub(super) statements: f64,
+    /// How often each kind of statement has run, by its id. Omits those that haven't.
+    pub(super) statements: HashMap<i64, f64>,
     pub(super) seconds: f64,
     /// Processor time of all its processes, in microseconds.
     pub(super) cpu: f64,
@@ -48,7 +49,7 @@ pub(super) struct Work {
 /// The server's totals at one moment.
 pub(super) struct Counters {
     at: Instant,
-    statements: f64,
+    statements: HashMap<i64, f64>,
     wal_bytes: f64,
     cpu_by_process: HashMap<i32, f64>,
 }
@@ -82,7 +83,7 @@ impl Server {
         loop {
             let before = self.counters().await?;
             sleep(QUIET_TIME).await;
-            if self.work_since(&before, 1).await?.statements == 0.0 {
+            if self.work_since(&before, 1).await?.statements.is_empty() {
                 return Ok(store);
             }
         }
@@ -101,13 +102,16 @@ impl Server {
 
     pub(super) async fn counters(&self) -> Result<Counters> {
         let row = self.observer.query_one(COUNTERS, &[]).await?;
-        let processes = row.try_get::<_, Vec<i32>>(2)?.into_iter();
+        let processes = row.try_get::<_, Vec<i32>>(1)?.into_iter();
         let cpu_by_process: HashMap<_, _> =
             processes.filter_map(|id| Some((id, processor_time(id)?))).collect();
         ensure!(!cpu_by_process.is_empty(), "can't read processor times from /proc");
 
-        let (statements, wal_bytes) = (row.try_get(0)?, row.try_get(1)?);
-        Ok(Counters { at: Instant::now(), statements, wal_bytes, cpu_by_process })
+        let mut statements = HashMap::new();
+        for kind in self.observer.query(STATEMENTS, &[]).await? {
+            statements.insert(kind.try_get(0)?, kind.try_get(1)?);
+        }
+        Ok(Counters { at: Instant::now(), statements, wal_bytes: row.try_get(0)?, cpu_by_process })
     }
 
     /// Returns the server's work since `before`, divided by `units`. The connections that did the
@@ -116,9 +120,13 @@ impl Server {
         let (now, units) = (self.counters().await?, units as f64);
         let earlier = |id| before.cpu_by_process.get(id).copied().unwrap_or(0.0);
         let cpu: f64 = now.cpu_by_process.iter().map(|(id, cpu)| cpu - earlier(id)).sum();
+        let statements = now.statements.iter().filter_map(|(id, calls)| {
+            let calls = calls - before.statements.get(id).copied().unwrap_or(0.0);
+            (calls > 0.0).then_some((*id, calls / units))
+        });
 
         Ok(Work {
-            statements: (now.statements - before.statements) / units,
+            statements: statements.collect(),
             seconds: (now.at - before.at).as_secs_f64() / units,
             cpu: cpu / units,
             wal_bytes: (now.wal_bytes - before.wal_bytes) / units,
