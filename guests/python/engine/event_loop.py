@@ -24,6 +24,8 @@ from . import owners
 
 #: How many rounds of the loop a thread's result gets to wake its tasks, before the next result comes.
 MAX_ROUNDS_PER_RESULT = 8
+#: A timer that is due within this many seconds may fire in the loop's next round.
+TIMER_MARGIN = 0.05
 
 #: The transports of all loops, by the number of their socket.
 _transports = weakref.WeakValueDictionary()
@@ -74,6 +76,8 @@ class EventLoop(BaseSelectorEventLoop):
         # Skips the direct base class, which would create the pair of sockets.
         asyncio.BaseEventLoop.__init__(self)
         self._selector = Selector()
+        #: The callbacks of threads that `_pass_on` still holds back.
+        self._results: deque[asyncio.Handle] = deque()
 
     def close(self):
         asyncio.BaseEventLoop.close(self)
@@ -107,18 +111,28 @@ class EventLoop(BaseSelectorEventLoop):
             earlier = len(self._ready)
             threads.run_deferred(0 if is_busy else self.next_due() or math.inf)
             added = [self._ready.pop() for _ in range(len(self._ready) - earlier)]
-            if added:
-                self._pass_on(deque(sorted(reversed(added), key=find_end)), 0)
+            is_passing_on = bool(self._results)
+            self._results.extend(sorted(reversed(added), key=find_end))
+            if not is_passing_on:
+                self._pass_on(0)
 
-    def _pass_on(self, results: deque[asyncio.Handle], rounds: int) -> None:
+    def _pass_on(self, rounds: int) -> None:
         """Passes results on one by one, in the order in which threads would have finished. So a task that waits for the
         first result, as in `asyncio.wait`, sees only that one. `rounds` limits the wait for the previous one's tasks.
         """
-        if not self._ready or rounds == 0:
+        results = self._results
+        if results and (not self._ready or rounds == 0):
             self._ready.append(results.popleft())
             rounds = MAX_ROUNDS_PER_RESULT
+
+        # A timeout must not overtake the results that would have come before it. Other callbacks needn't wait at all.
+        due = self.next_due()
+        is_due = due is not None and due < time.monotonic() + TIMER_MARGIN
+        while results and find_end(results[0]) <= (due if is_due else -math.inf):
+            self._ready.append(results.popleft())
+
         if results:
-            self.call_soon(self._pass_on, results, rounds - 1, context=results[0].get_context())
+            self.call_soon(self._pass_on, rounds - 1, context=results[0].get_context())
 
     def add_signal_handler(self, sig, callback, *args):
         """The only signal that ever arrives is SIGTERM, which life_cycle.py simulates before the instance stops."""

@@ -204,8 +204,8 @@ class Socket:
         if self._io_refs <= 0 and self.stream:
             self.stream.close()
             self.stream = None
-        if self._is_probe:
-            self._is_probe = False
+        was_probe, self._is_probe = self._is_probe, False
+        if was_probe and sys.exception() is None:
             # Not an `OSError`, which the caller would take as proof that the server is down.
             raise RuntimeError("connect() doesn't test a server, because the host connects later; send a request")
 

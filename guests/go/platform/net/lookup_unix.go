@@ -41,7 +41,7 @@ func checkName(name string, willDial bool) error {
 }
 
 func (*Resolver) lookupIP(ctx context.Context, _, name string) ([]IPAddr, error) {
-	if err := checkName(name, ctx.Value(socketKey{}) != nil); err != nil {
+	if err := checkName(name, ctx.Value(socketKey{}) != nil || isOnlyAsked(ctx)); err != nil {
 		return nil, err
 	}
 
@@ -71,9 +71,10 @@ func hostOfIP(ip IP) string {
 
 // lookupHost returns the name in place of an address. Unlike lookupIP, it can, because it returns strings. A
 // placeholder would work too, but would appear in the errors of clients such as pgx.
-func (*Resolver) lookupHost(_ context.Context, name string) ([]string, error) {
+func (*Resolver) lookupHost(ctx context.Context, name string) ([]string, error) {
 	// pgx and gRPC look up a name themselves before they dial.
-	if err := checkName(name, isCalledBy("github.com/jackc/") || isCalledBy("google.golang.org/grpc")); err != nil {
+	willDial := isOnlyAsked(ctx) || isCalledBy("github.com/jackc/") || isCalledBy("google.golang.org/grpc")
+	if err := checkName(name, willDial); err != nil {
 		return nil, err
 	}
 	return []string{name}, nil

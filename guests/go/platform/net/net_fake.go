@@ -22,6 +22,11 @@ const operationsPerYield = 16
 
 var errOnlyAsked = errors.New("the host makes the connections for HTTP, so a Transport's dialer can't use them")
 
+// isOnlyAsked reports whether net/http wants to know where a dialer would connect. A Transport's Dial has no context.
+func isOnlyAsked(ctx context.Context) bool {
+	return ctx.Value(host.AskedDialer{}) != nil || isCalledBy("net/http.(*Transport).wasiAskDialer")
+}
+
 // fakeNetFD is a TCP connection. Despite the "fake", it is a real one: the rest of Go's package net expects this name.
 type fakeNetFD struct {
 	unsupportedOperations
@@ -76,7 +81,7 @@ func socket(ctx context.Context, network string, family, sotype, _ int, _ bool, 
 		input:  direction{deadline: makePipeDeadline()},
 		output: direction{deadline: makePipeDeadline()},
 	}
-	if isCalledBy("net/http.(*Transport).wasiAskDialer") {
+	if isOnlyAsked(ctx) {
 		connected.readErr, connected.writeErr = errOnlyAsked, errOnlyAsked
 	} else if err := connected.connect(ctx, server); err != nil {
 		return nil, err

@@ -164,6 +164,7 @@ export class ClientRequest extends Stream {
   #hasListener = false;
   #onClose;
   #endTurn;
+  #waitsForTurn = false;
   #isSent = false;
   #onSent = [];
 
@@ -266,7 +267,10 @@ export class ClientRequest extends Stream {
   setTimeout(milliseconds, callback) {
     if (callback) this.once("timeout", callback);
     this.#timeout?.close();
-    const report = () => [this.socket, this, this.res].forEach((emitter) => emitter?.emit("timeout"));
+    const report = () => {
+      if (this.#waitsForTurn) this.#timeout.refresh();
+      else for (const emitter of [this.socket, this, this.res]) emitter?.emit("timeout");
+    };
     this.#timeout = milliseconds > 0 && !this.destroyed ? setTimeout(report, milliseconds).unref() : undefined;
     return this;
   }
@@ -359,7 +363,12 @@ export class ClientRequest extends Stream {
       if (this.destroyed) return;
       // The request counts as under way while it waits, so that it is cut off if the call ends first.
       requests.add(this.#exchange);
-      this.#endTurn = takeTurn(this.agent, this.#authority, () => this.#exchange.start());
+      this.#waitsForTurn = true;
+      this.#endTurn = takeTurn(this.agent, this.#authority, () => {
+        this.#waitsForTurn = false;
+        this.#timeout?.refresh();
+        this.#exchange.start();
+      });
       if (this.destroyed) this.#endTurn?.();
     });
   }

@@ -16,6 +16,7 @@ use aws_sdk_sqs::config::{ConfigBag, Intercept, RuntimeComponents};
 use aws_sdk_sqs::error::BoxError;
 use pumphouse_broker_common::environment::{WatchedFiles, variable};
 use tokio::sync::Mutex;
+use tokio::time::timeout;
 
 /// The variables that name the shared files, and the files' default names.
 const FILES: [(&str, &str); 2] =
@@ -24,6 +25,8 @@ const FILES: [(&str, &str); 2] =
 /// How long before their expiry credentials are renewed. That leaves time for a clock that is
 /// behind, and for more tries. Short-lived ones are renewed after half of their time.
 const EXPIRY_MARGIN: Duration = Duration::from_secs(5 * 60);
+/// How long requests wait for new credentials, while the old ones are still valid.
+const RENEWAL_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long credentials without an expiry are used. The same as in the SDK.
 const MAX_AGE: Duration = Duration::from_secs(15 * 60);
 
@@ -97,11 +100,15 @@ impl RotatingCredentials {
         }
 
         // Boxed so that loading doesn't enlarge every request's future.
-        let credentials = Box::pin(self.load(&mut state)).await.or_else(|error| {
-            // Until they expire, the old credentials outlast a failed renewal.
-            let old = state.cached.take().map(|(old, _)| old);
-            old.filter(|it| it.expiry() > Some(SystemTime::now())).ok_or(error)
-        })?;
+        let old = state.cached.as_ref().map(|(old, _)| old.clone());
+        let load = Box::pin(self.load(&mut state));
+        let credentials = match old.filter(|it| it.expiry() > Some(SystemTime::now())) {
+            // Until they expire, the old credentials outlast a renewal that fails or hangs.
+            Some(old) => {
+                timeout(RENEWAL_TIMEOUT, load).await.ok().and_then(Result::ok).unwrap_or(old)
+            }
+            None => load.await?,
+        };
         state.cached = Some((credentials.clone(), SystemTime::now() + time_to_use(&credentials)));
         Ok(credentials)
     }

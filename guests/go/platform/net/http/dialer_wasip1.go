@@ -3,6 +3,7 @@ package http
 import (
 	"context"
 	"errors"
+	"internal/host"
 	"net"
 	"net/url"
 )
@@ -10,14 +11,14 @@ import (
 // wasiAskDialer runs the Transport's own dialer. Most dialers only set timeouts, but some refuse a server, or choose
 // another one. The host would go to the URL's server anyway, so such requests must fail.
 //
-// Package net recognizes this function by its name, and doesn't connect for it.
+// Package net recognizes this function by its context or its name, and doesn't connect for it.
 func (t *Transport) wasiAskDialer(ctx context.Context, url *url.URL) error {
 	if t.DialContext == nil && t.Dial == nil {
 		return nil
 	}
 
 	address := canonicalAddr(url)
-	conn, err := t.dial(ctx, "tcp", address)
+	conn, err := t.dial(context.WithValue(ctx, host.AskedDialer{}, true), "tcp", address)
 	if err != nil {
 		return err
 	}

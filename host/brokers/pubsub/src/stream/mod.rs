@@ -74,6 +74,8 @@ enum StreamStatus {
 struct StreamState {
     backlog: Backlog,
     deferrals: Deferrals,
+    /// How long the host's last receive was willing to wait.
+    receive_wait: Duration,
     status: StreamStatus,
     /// Cancelled to end the current stream, for a pause or permanently.
     stop: CancellationToken,
@@ -152,6 +154,7 @@ impl Stream {
                     settler.pubsub.message_memory.add_holder(),
                 ),
                 deferrals: Deferrals::new(max_outstanding),
+                receive_wait: Duration::ZERO,
                 status: StreamStatus::Opening,
                 stop: CancellationToken::new(),
             }),
@@ -224,6 +227,7 @@ impl Stream {
         request: ReceiveRequest,
         wait: Duration,
     ) -> Result<Vec<Delivery>, ReceiveError> {
+        self.state.lock().receive_wait = wait;
         let wait_deadline = Instant::now() + wait;
         let connect_deadline = Instant::now() + self.settler.pubsub.timeouts.poll_margin;
         loop {

@@ -37,12 +37,11 @@ const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 const CLOGGED_DIVISOR: usize = 2;
 const CLEAR_DIVISOR: usize = 4;
 
-/// Short, because a stop waits for the pull. Cancelling it could abandon the messages that it has
-/// already leased.
-const PULL_WAIT: Duration = Duration::from_secs(1);
+/// The shortest wait of a pull, and how often to look at the clock while the buffer is full.
+const MIN_PULL_WAIT: Duration = Duration::from_secs(1);
 
-/// How long a stop waits for a pull, which should have ended long before.
-const PULL_CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long after its wait a stop gives up on a pull.
+const PULL_CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 const BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(100),
@@ -139,19 +138,34 @@ impl Stream {
     async fn pull_while_deferring(&self, stop: &CancellationToken) -> Result<(), CallError> {
         while !stop.is_cancelled() && self.is_deferring(CLEAR_DIVISOR) {
             let changed = self.changed.notified();
-            let room = self.state.lock().backlog.room(self.max_outstanding);
+            let (room, wait, is_connected) = {
+                let state = self.state.lock();
+                let is_connected = state.status == StreamStatus::Connected;
+                (state.backlog.room(self.max_outstanding), state.receive_wait, is_connected)
+            };
             if room == 0 {
-                let _ = timeout(PULL_WAIT, changed).await;
+                // After a failure, the buffer delivers nothing until the service has answered.
+                if !is_connected {
+                    self.probe(&self.settler.pubsub.receivers.choose()).await?;
+                    self.set_status(StreamStatus::Connected);
+                }
+                let _ = timeout(MIN_PULL_WAIT, changed).await;
                 continue;
             }
 
-            let give_up = async {
-                stop.cancelled().await;
-                sleep(PULL_CLOSE_TIMEOUT).await;
-            };
-            let messages = tokio::select! {
-                messages = pull(&self.settler, room, PULL_WAIT) => messages?,
-                () = give_up => break,
+            // The wait also limits the time for a large response, so it is the host's usual one. A
+            // stop lets the pull finish, which could otherwise abandon messages that it has leased.
+            let wait = wait.max(MIN_PULL_WAIT);
+            let mut pulling = std::pin::pin!(pull(&self.settler, room, wait));
+            let messages = match stop.run_until_cancelled(&mut pulling).await {
+                Some(messages) => messages?,
+                None => {
+                    self.release_all().await;
+                    let Ok(messages) = timeout(wait + PULL_CLOSE_TIMEOUT, pulling).await else {
+                        break;
+                    };
+                    messages?
+                }
             };
             self.set_status(StreamStatus::Connected);
             self.on_push(messages, self.pull_lease).await;

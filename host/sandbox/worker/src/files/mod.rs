@@ -66,15 +66,16 @@ impl FileSystem {
     /// The permission bits of a file or folder. Nothing enforces them, as for root on Linux.
     pub(crate) fn mode(&self, inode: u64) -> u32 {
         match inode {
-            tree::TMP_INODE => 0o1777,
+            _ if let Some(mode) = self.temporary.modes.get(&inode) => *mode,
             tree::ROOT_INODE..tree::FIRST_TEMPORARY_INODE => FOLDER_MODE,
-            _ => self.temporary.modes.get(&inode).copied().unwrap_or(FILE_MODE),
+            _ => FILE_MODE,
         }
     }
 
-    /// Returns false unless the inode is inside the temporary folder.
+    /// Returns false for the bundle's files and folders. A removed file keeps no mode.
     pub(crate) fn set_mode(&mut self, inode: u64, mode: u32) -> bool {
-        self.temporary.modes.get_mut(&inode).map(|stored| *stored = mode & 0o7777).is_some()
+        let stored = self.temporary.modes.get_mut(&inode).map(|stored| *stored = mode & 0o7777);
+        stored.is_some() || inode >= tree::FIRST_TEMPORARY_INODE
     }
 
     /// When a file's content, or a folder's list of entries, last changed.
@@ -124,9 +125,8 @@ mod tests {
         assert_eq!((files.mode(inode(&files, "tmp/c")), files.mode(moved)), (0o755, 0o700));
 
         files.temporary.remove_folder("tmp/c/b").unwrap();
-        for read_only in [moved, inode(&files, ""), inode(&files, "tmp")] {
-            assert!(!files.set_mode(read_only, 0o700));
-        }
-        assert_eq!(files.temporary.modes.len(), 1);
+        assert!(files.set_mode(moved, 0o700) && files.set_mode(inode(&files, "tmp"), 0o700));
+        assert!(!files.set_mode(inode(&files, ""), 0o700));
+        assert_eq!(files.temporary.modes.len(), 2);
     }
 }

@@ -36,7 +36,7 @@ impl TemporaryFolder {
         Self {
             tree: Tree::new(),
             memory,
-            modes: BTreeMap::new(),
+            modes: BTreeMap::from([(TMP_INODE, 0o1777)]),
             folder_times: BTreeMap::from([(TMP_INODE, SystemTime::now())]),
             next_inode: FIRST_TEMPORARY_INODE,
         }

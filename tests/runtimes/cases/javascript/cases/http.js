@@ -199,14 +199,18 @@ export async function nodeClientReportsFailures() {
   };
 }
 
+/** The timeout is longer than each request, but shorter than the last one's wait for its turn. */
 export async function limitsSocketsOfAgent({ effects }) {
-  const agent = new http.Agent({ maxSockets: 1 });
-  const answered = [];
+  const options = { agent: new http.Agent({ maxSockets: 1 }), method: "POST", timeout: 3000 };
+  const events = [];
   const post = (delay) =>
-    new Promise((resolve) => http.request(`${effects}?delay=${delay}`, { agent, method: "POST" }, resolve).end())
+    new Promise((resolve) => {
+      const request = http.request(`${effects}?delay=${delay}`, options, resolve);
+      request.on("timeout", () => events.push("timeout")).end();
+    })
       .then(text)
-      .then(() => answered.push(delay));
+      .then(() => events.push(delay));
 
-  await Promise.all([300, 150, 0].map(post));
-  return answered;
+  await Promise.all([900, 850, 800, 750, 0].map(post));
+  return events;
 }

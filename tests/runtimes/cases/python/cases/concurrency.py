@@ -196,3 +196,9 @@ async def takes_only_first_thread(message):
     tasks = [asyncio.create_task(asyncio.to_thread(_sleep, it)) for it in (1, 0.01, 0.5)]
     done, pending = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
     return [it.result() for it in done], sorted(await asyncio.gather(*pending))
+
+
+async def gets_all_threads_before_timeout(message):
+    tasks = [asyncio.create_task(asyncio.to_thread(_sleep, 0.6)) for _ in range(5)]
+    done, pending = await asyncio.wait(tasks, timeout=2.5)
+    return len(done), len(pending)

@@ -8,8 +8,9 @@ use futures_util::future::join_all;
 use pumphouse_contract::ports::Source;
 use pumphouse_pubsub::{Mode, Provision, Pubsub, PubsubSettings, SourceSpec};
 use pumphouse_test_support::request;
+use tonic::Code;
 
-use super::server::ScriptedServer;
+use super::server::{End, Script, ScriptedServer};
 use super::{Reader, S, TestClock, text};
 
 /// Defers the messages that start with `bad` for longer than the test takes, and acknowledges the
@@ -48,6 +49,29 @@ async fn deferred_messages_do_not_stop_the_others() {
         reader.clock.advance(S(600));
         server.wait_until("another stream", |server| server.streams() > streams).await;
     }
+}
+
+#[tokio::test]
+async fn a_full_buffer_delivers_again_after_an_outage_although_there_is_no_stream() {
+    let server = ScriptedServer::start().await;
+    let reader =
+        Reader::new(&server.endpoint(), |spec| (spec.concurrency, spec.max_buffered) = (4, 1))
+            .await;
+    server.publish("", &["bad"]);
+    let first = reader.receive_one().await;
+    server.publish("", &["good"]);
+    server.wait_until("a full buffer", |_| reader.source.buffered() == 1).await;
+    for _ in 0..100 {
+        server.script_stream(Script::Fails(Code::Unavailable));
+    }
+    server.end_streams(End::With(Code::PermissionDenied));
+    server
+        .wait_until("a failed stream", |server| server.shared.scripts().streams.len() < 100)
+        .await;
+
+    reader.release(vec![first], S(600)).await;
+
+    assert_eq!(text(&reader.receive_one().await), "good");
 }
 
 async fn open_many(server: &ScriptedServer, count: usize, mode: Mode) -> Vec<Arc<dyn Source>> {
