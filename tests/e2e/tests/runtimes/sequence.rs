@@ -39,6 +39,9 @@ pub(crate) struct Sequence {
 
 impl Sequence {
     pub(crate) fn new(seed: u64, may_lack_autocommit: bool) -> Self {
+        if seed == 0 {
+            return Self::reuse_key_of_failed_transaction();
+        }
         let random = &mut StdRng::seed_from_u64(seed);
         let count = random.random_range(1..=3);
         let autocommits =
@@ -75,6 +78,14 @@ impl Sequence {
             }
         }
         Self { seed, autocommits, steps, is_tidy }
+    }
+
+    /// Only one in several thousand random sequences does this.
+    fn reuse_key_of_failed_transaction() -> Self {
+        let insert = "INSERT INTO a VALUES (0, 1, 1)";
+        let steps = [(0, "BEGIN"), (0, insert), (0, "RELEASE s"), (1, insert), (0, "ROLLBACK")];
+        let steps = steps.map(|(connection, text)| Step { connection, text: text.to_owned() });
+        Self { seed: 0, autocommits: vec![true; 2], steps: steps.into(), is_tidy: false }
     }
 }
 

@@ -25,7 +25,7 @@ const BLOCKED: &str = "error 55P03";
 const REFUSED: &str = "error 0A000";
 
 /// A part of each error with which a call may fail, and whether it may happen to a tidy sequence.
-const ADVICE: [(&str, bool); 7] = [
+const ADVICE: [(&str, bool); 8] = [
     ("would also undo the later work of another connection", false),
     ("which another connection has changed without committing", false),
     ("which another connection has locked", false),
@@ -33,6 +33,7 @@ const ADVICE: [(&str, bool); 7] = [
     ("answered inside a transaction", false),
     ("the handler left it open", false),
     ("a statement failed, and the handler didn't", true),
+    ("an earlier statement of this call failed", true),
 ];
 
 /// What one side did with a sequence.

@@ -192,6 +192,19 @@ impl Runner<'_> {
         undone.and(Ok(QueryResult { row_count: has_changes.into(), ..done("ROLLBACK") }))
     }
 
+    /// A server undoes a transaction's work since its last savepoint as soon as a statement fails,
+    /// and not only at the rollback. So other connections must no longer meet that work.
+    pub(super) async fn undo_failed_others(&mut self) -> Result<()> {
+        if self.server.is_manual() {
+            return Ok(());
+        }
+        let failed = self.call.transactions.values().filter(|it| it.has_failed);
+        for number in Vec::from_iter(failed.map(|it| it.number)) {
+            self.undo(number).await?;
+        }
+        Ok(())
+    }
+
     /// Undoes the transaction's work since its last savepoint. Few programs check whether a
     /// rollback has worked, so an error fails the call.
     async fn undo(&mut self, transaction: u64) -> Result<()> {

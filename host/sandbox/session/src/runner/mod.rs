@@ -76,6 +76,7 @@ impl<'a> Runner<'a> {
         parameters: Vec<Parameter>,
         is_script: bool,
     ) -> Result<Vec<QueryResult>> {
+        self.undo_failed_others().await?;
         if !is_script || !parameters.is_empty() {
             return Ok(vec![self.run_one(text, parameters, false).await?]);
         }
