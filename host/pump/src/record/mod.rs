@@ -161,9 +161,8 @@ impl Recorder {
     /// confirmed the decision, because until then the message may come back.
     pub(crate) fn confirmed(&self, message: &Message, decision: &Decision) {
         self.activity.record_done(decision);
-        if let (Decision::Ack, Some(handler)) = (decision, &self.handler) {
-            let now = self.subscription().clock.mono();
-            self.activity.results.record_success(&message.id, handler.version().digest(), now);
+        if *decision == Decision::Ack && !self.is_for_unmatched() {
+            self.activity.results.record_success(&message.id, self.subscription().clock.mono());
         }
     }
 

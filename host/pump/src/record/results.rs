@@ -54,8 +54,6 @@ pub(crate) struct RecentResults(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    /// The version that the results belong to.
-    digest: String,
     /// The seconds that have results, oldest first.
     seconds: VecDeque<Second>,
     failures: Option<Box<Failures>>,
@@ -73,6 +71,8 @@ struct Second {
 
 #[derive(Debug)]
 struct Failures {
+    /// The version that has failed.
+    digest: String,
     expires_at: Mono,
     last_cause: String,
     /// Maps the hash of each failed message's id to the second in which its failure is counted. A
@@ -90,10 +90,8 @@ struct Failures {
 }
 
 impl RecentResults {
-    /// `digest` is that of the handler's current version, as in the other methods.
-    pub(crate) fn record_success(&self, message_id: &str, digest: &str, now: Mono) {
+    pub(crate) fn record_success(&self, message_id: &str, now: Mono) {
         let mut state = self.0.lock();
-        state.forget_outdated(digest, now);
         if let Some(failures) = &mut state.failures {
             (failures.streak, failures.stall_before_rejection) = (None, None);
             let id = state.hasher.hash_one(message_id);
@@ -102,6 +100,7 @@ impl RecentResults {
         state.count(Second { at: now.0.as_secs(), succeeded: 1, failed: 0 });
     }
 
+    /// `digest` is that of the handler's current version.
     pub(crate) fn record_failure(&self, failure: Failure<'_>, digest: &str, now: Mono) {
         let mut state = self.0.lock();
         state.forget_outdated(digest, now);
@@ -113,7 +112,7 @@ impl RecentResults {
         }
 
         let stalled_for = state.stalled_for(now);
-        let failures = state.failures.get_or_insert_with(|| Box::new(Failures::new(now)));
+        let failures = state.failures.get_or_insert_with(|| Box::new(Failures::new(digest, now)));
         if failure.is_counted && failures.counted_at.len() < MAX_FAILED_IDS {
             failures.counted_at.insert(id, at);
         }
@@ -133,7 +132,7 @@ impl RecentResults {
     }
 
     /// Returns the binding's condition, and a text for the status. `None` if the binding is
-    /// healthy.
+    /// healthy. `digest` is that of the handler's current version.
     pub(crate) fn problem(&self, digest: &str, now: Mono) -> Option<(Condition, String)> {
         let mut state = self.0.lock();
         state.forget_outdated(digest, now);
@@ -203,12 +202,9 @@ impl State {
         }
     }
 
-    /// Forgets all results of another version, and the failures if they have expired.
+    /// Forgets the failures if they have expired, or belong to another version.
     fn forget_outdated(&mut self, digest: &str, now: Mono) {
-        if self.digest != digest {
-            *self = Self { digest: digest.to_owned(), ..Self::default() };
-        }
-        if self.failures.take_if(|it| it.expires_at < now).is_some() {
+        if self.failures.take_if(|it| it.digest != digest || it.expires_at < now).is_some() {
             self.seconds.iter_mut().for_each(|second| second.failed = 0);
         }
     }
@@ -224,8 +220,9 @@ impl State {
 }
 
 impl Failures {
-    fn new(now: Mono) -> Self {
+    fn new(digest: &str, now: Mono) -> Self {
         Self {
+            digest: digest.to_owned(),
             expires_at: now,
             last_cause: String::new(),
             counted_at: HashMap::new(),

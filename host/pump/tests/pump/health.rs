@@ -409,17 +409,3 @@ async fn a_new_version_is_not_blamed_for_the_failures_of_the_old_one() {
     assert_stays(&pump, true, 20).await;
     assert_eq!(pump.status().activity.counts.failed, 20);
 }
-
-#[tokio::test(start_paused = true)]
-async fn a_new_version_gets_no_credit_for_the_successes_of_the_old_one() {
-    let mut setup = with_handler(always(Outcome::Ack));
-    let handler = Arc::new(Deployed(Mutex::new(setup.handler.version())));
-    setup.binding().handler = handler.clone();
-    let pump = setup.start();
-    publish(&setup, "old", 100, None).await;
-
-    *handler.0.lock().unwrap() = Arc::new(Fixed(always(Outcome::Defer(None))));
-    publish(&setup, "new", 5, None).await;
-
-    assert_problem(&pump, Condition::Failing, "5 of the last 5 messages failed");
-}
