@@ -31,21 +31,18 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(150);
 const SETTINGS: &str = include_str!("../../kafka/server.properties");
 const OPTIONS: [&str; 3] = ["-Xms64m", "-Xmx512m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"];
 
-const FILES: &[(&str, &str)] = &[
-    ("pom.xml", include_str!("../../kafka/pom.xml")),
-    ("Node.java", include_str!("../../kafka/Node.java")),
-];
+const POM: (&str, &str) = ("pom.xml", include_str!("../../kafka/pom.xml"));
+const NODE: (&str, &str) = ("Node.java", include_str!("../../kafka/Node.java"));
 const COMPILE: Step = Step {
     program: "javac",
     package: "openjdk-17-jdk-headless",
     arguments: &["-encoding", "UTF-8", "-proc:none", "-cp", "lib/*", "-d", "classes", "Node.java"],
 };
-const RECIPE: Recipe = Recipe { server: NAME, files: FILES, steps: &[MAVEN, COMPILE] };
+const RECIPE: Recipe = Recipe { server: NAME, files: &[POM, NODE], steps: &[MAVEN, COMPILE] };
 
 /// Maven adds the arguments in this file to its own.
-const VERSION_3_FILES: &[(&str, &str)] =
-    &[FILES[0], FILES[1], (".mvn/maven.config", "-Dkafka.version=3.9.1")];
-const VERSION_3: Recipe = Recipe { server: "kafka-3", files: VERSION_3_FILES, ..RECIPE };
+const MAVEN_CONFIG: (&str, &str) = (".mvn/maven.config", "-Dkafka.version=3.9.1");
+const VERSION_3: Recipe = Recipe { server: "kafka-3", files: &[POM, NODE, MAVEN_CONFIG], ..RECIPE };
 
 pub(super) const KIND: ServerKind = ServerKind {
     name: NAME,

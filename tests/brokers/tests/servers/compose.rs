@@ -17,7 +17,7 @@ fn the_images_have_the_versions_that_the_tests_use() {
     let elasticmq = maven(include_str!("../../elasticmq/pom.xml"));
     let rocketmq = maven(include_str!("../../rocketmq/pom.xml"));
     let rabbitmq = value(include_str!("../../rabbitmq/packages.txt"), "rabbitmq-server", "=", '\n');
-    let kafka = maven(include_str!("../../kafka/pom.xml"));
+    let kafka = value(include_str!("../../kafka/pom.xml"), "<properties>", "<kafka.version>", '<');
     let fauxqs = value(include_str!("../../fauxqs/package.json"), "\"fauxqs\":", "\"", '"');
     let gcloud = value(include_str!("../../pubsub/curl.conf"), "# Version", "gcloud ", ' ');
 

@@ -92,7 +92,7 @@ fn a_source_names_one_broker_and_its_queue() {
             Code::Contradiction,
         ),
         (
-            "{ sqs = { queue = \"q\", topic = \"t.fifo\" } }",
+            "{ sqs = { queue = \"q.fifo\", topic = \"t\" } }",
             "source.sqs.topic",
             Code::Contradiction,
         ),

@@ -24,10 +24,8 @@ fn every_key_of_the_section_is_read() {
 }
 
 #[test]
-fn a_fifo_topic_can_feed_a_standard_queue_but_not_the_reverse() {
+fn a_fifo_topic_can_feed_a_standard_queue() {
     assert_eq!(errors(&with_sqs("queue = 'q', topic = 't.fifo'", "")), []);
-    let error = single_error(&with_sqs("queue = 'q.fifo', topic = 't'", ""));
-    assert!(error.message.contains("use a FIFO topic"), "{error:?}");
 }
 
 #[test]
