@@ -167,11 +167,19 @@ fn excuse_wasted_deliveries(
     // meanwhile, through the retries of the other handlers.
     let forgets =
         |effect| checker.needs_store_for_progress(history) && checker.journal.has(effect, period);
+    // After a starved call, the message returns immediately. Another handler that still waits for
+    // its backoff isn't called then.
+    let (evidence, number) = (checker.evidence, history.messages[0].body.number);
+    let handlers = if checker.is_order(history) { checker.features.handlers } else { &[] };
+    let others = handlers.iter().filter(|it| **it != history.handler);
+    let calls = others.flat_map(|it| &evidence.history(number, it).calls);
+    let starved = calls.filter(|call| evidence.has_starved(call)).count();
 
     first_of([
         (Excuse::Release, wasted <= releases),
         (Excuse::Fault, wasted <= releases + faults),
         (Excuse::WorkerFault, wasted <= releases + faults + worker_faults),
+        (Excuse::Starved, wasted <= releases + faults + worker_faults + starved),
         (Excuse::Renamed, forgets(Effect::Renames)),
         (Excuse::LostStore, forgets(Effect::LosesStore)),
     ])
