@@ -151,10 +151,10 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    /// The number of steps with this effect that overlap the period.
+    /// How often the steps that overlap the period have this effect.
     pub(crate) fn count(&self, effect: Effect, period: Period) -> usize {
-        let steps = self.steps.iter().filter(|step| step.effects.contains(&effect));
-        steps.filter(|step| step.period.overlaps(period)).count()
+        let steps = self.steps.iter().filter(|step| step.period.overlaps(period));
+        steps.flat_map(|step| step.effects).filter(|it| **it == effect).count()
     }
 
     pub(crate) fn restarts_in(&self, period: Period) -> impl Iterator<Item = &Restart> {

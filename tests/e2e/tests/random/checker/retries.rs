@@ -136,9 +136,9 @@ fn other_subscriptions_go_on(checker: &mut Checker<'_>, calls: &[&Call]) {
     }
 }
 
-/// Checks that a message's delivery count rises only with its calls, except that each step may cost
-/// it one delivery (rules C-18 and C-20). Only the embedded broker's count is exact enough for this
-/// check.
+/// Checks that a message's delivery count rises only with its calls, except that each reload, pause
+/// or fault may cost it one delivery (rules C-18 and C-20). Only the embedded broker's count is
+/// exact enough for this check.
 fn no_delivery_is_wasted(checker: &mut Checker<'_>, history: &History, calls: &[&Call]) {
     let Some(first) = calls.first().filter(|_| checker.features.is_on("embedded")) else { return };
 

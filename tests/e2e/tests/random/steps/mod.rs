@@ -60,7 +60,7 @@ pub(crate) const FAULTS: &[Step] = &[
 pub(crate) const COMMANDS: &[Step] = &[
     Step::new("test-messages", 2, operating::send_test_messages, &[])
         .only_if(|it| !it.has_defaults),
-    Step::new("erase-tenant", 2, operating::erase_tenant, &[Releases]).alone_if(|_| true),
+    Step::new("erase-tenant", 2, operating::erase_tenant, &[Releases, Releases]).alone_if(|_| true),
     Step::new("reset-tenant", 2, workers::reset_tenant, &[FailsWorker])
         .only_if(|it| it.has_workers)
         .alone_if(|_| true),
@@ -115,7 +115,7 @@ pub(crate) const EXTRAS: &[Step] = &[
 
 /// An additional round of some runs.
 pub(crate) const RENAME_SUBSCRIPTION: Step =
-    Step::new("rename-subscription", 0, operating::rename_subscription, &[Releases]);
+    Step::new("rename-subscription", 0, operating::rename_subscription, &[Releases, Releases]);
 
 /// Runs `pumphouse check --connect` in addition to the other steps of one round.
 pub(crate) const REHEARSE: Step = Step::new("rehearse", 0, operating::rehearse, &[]);
@@ -128,6 +128,7 @@ pub(crate) struct Step {
     /// How often it is chosen, relative to the others in its list.
     pub(crate) weight: u32,
     pub(crate) run: fn(&Run<'_>, &mut StdRng),
+    /// An effect is listed as often as it can meet one message, such as once for each reload.
     pub(crate) effects: &'static [Effect],
     pub(crate) applies: fn(&Features) -> bool,
     /// Whether its round has no additional fault.
