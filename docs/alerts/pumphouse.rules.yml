@@ -106,6 +106,15 @@ groups:
           summary: "A host can't use the database in host.store"
           description: "Subscriptions that deduplicate wait, and new hosts don't become ready. `pumphouse status` on that host shows the error."
 
+      - alert: PumphouseHostSilent
+        expr: max(pumphouse_silent_hosts) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} of the hosts have stopped without a shutdown"
+          description: "The others do their work. `pumphouse status` names them."
+
       - alert: PumphouseSubscriptionPaused
         expr: max by (subscription) (pumphouse_subscription_paused) == 1
         for: 1h

@@ -23,11 +23,13 @@
 //!    `openapi.rs` completes. `docs/openapi.json` is a copy.
 //! 3. `access/` checks the token and its role, and hides the other tenants.
 //! 4. `http/` reads bodies, writes responses and serves the web UI's files.
-//! 5. `ports/` has the traits that the host implements.
-//! 6. `hosts/` combines the reports of hosts that share a store.
-//! 7. `json/` has bodies of requests and responses, which the commands use too.
+//! 5. `attention/` decides what needs attention.
+//! 6. `ports/` has the traits that the host implements.
+//! 7. `hosts/` combines the reports of hosts that share a store.
+//! 8. `json/` has bodies of requests and responses, which the commands use too.
 
 mod access;
+mod attention;
 mod endpoints;
 mod hosts;
 mod http;

@@ -57,6 +57,7 @@ pub mod event_source;
 pub mod findings;
 mod future;
 pub mod header_names;
+pub mod health;
 pub mod hold;
 pub mod host_headers;
 pub mod http_rule;

@@ -37,8 +37,8 @@ impl IndexedDepths {
     pub async fn complete(&self, destination: &str, reported: Depth) -> Depth {
         // The index isn't needed if the broker has reported both figures, or that the destination
         // is empty. An empty destination has no age, even if the index still has entries for it.
-        if let Depth { messages: Some(0), .. } | Depth { messages: Some(_), oldest_age: Some(_) } =
-            reported
+        if let Depth { messages: Some(0), .. }
+        | Depth { messages: Some(_), oldest_age: Some(_), .. } = reported
         {
             return reported;
         }
@@ -47,6 +47,7 @@ impl IndexedDepths {
         Depth {
             messages: reported.messages.or(indexed.messages),
             oldest_age: reported.oldest_age.or(indexed.oldest_age),
+            ..reported
         }
     }
 
@@ -64,6 +65,7 @@ impl IndexedDepths {
         let now = self.clock.wall();
         Some(Depth {
             messages: Some(waiting.map_or(0, |waiting| waiting.count)),
+            available: None,
             oldest_age: waiting.map(|it| Duration::from_millis(now.0.saturating_sub(it.oldest.0))),
         })
     }

@@ -6,10 +6,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_contract::Mono;
+use pumphouse_contract::health::Results;
 use pumphouse_contract::outcome::Counts;
 
 use crate::lanes::Lanes;
@@ -25,6 +24,8 @@ pub(crate) struct Carryover {
     /// Whether a handler has asked to start no calls for a while.
     pub(crate) hold: Hold,
     pub(crate) removals: Removals,
+    /// What the other hosts have last reported.
+    pub(crate) other_results: Mutex<Vec<Results>>,
     pub(crate) oldest_unfinished: OldestUnfinished,
     /// One queue of waiting messages for each ordering key.
     pub(crate) lanes: Lanes,
@@ -61,11 +62,6 @@ impl Carryover {
         let limit = limits.entry(handler.clone()).or_insert_with(|| SharedLimit::new(max).into());
         limit.set_max(max);
         limit.clone()
-    }
-
-    /// Starts no calls for this long.
-    pub(crate) fn hold_for(&self, duration: Duration, now: Mono) {
-        self.hold.extend(duration, self.totals().handled, now);
     }
 
     /// The outcomes of all handlers together.

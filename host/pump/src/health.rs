@@ -50,6 +50,16 @@ struct Readiness {
     outages: BTreeMap<Dependency, String>,
     /// When the last receive or pause ended, or else when the pump started.
     last_receive: Mono,
+    backlog: Option<Backlog>,
+}
+
+/// Messages that the broker counts in the source, while it answers every receive with none.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Backlog {
+    pub(crate) messages: u64,
+    /// From the first measurement that found them to the latest.
+    pub(crate) duration: Duration,
+    measured_at: Mono,
 }
 
 #[derive(Debug)]
@@ -80,6 +90,7 @@ impl Health {
             receive_error: None,
             outages: BTreeMap::new(),
             last_receive: now,
+            backlog: None,
         });
         Self { subscription, state, waiting_rejections: Mutex::new(0) }
     }
@@ -125,12 +136,32 @@ impl Health {
     /// Restarts the time since the last receive, so that the status doesn't report the pause as a
     /// stall.
     pub(crate) fn pause_ended(&self, now: Mono) {
-        self.state.lock().last_receive = now;
+        let mut state = self.state.lock();
+        (state.last_receive, state.backlog) = (now, None);
     }
 
-    pub(crate) fn receive_succeeded(&self, now: Mono) {
+    pub(crate) fn backlog(&self) -> Option<Backlog> {
+        self.state.lock().backlog
+    }
+
+    /// `None` ends the backlog. It starts again if it has shrunk, because somebody else then takes
+    /// the messages, or if the pump hasn't asked for any since the last measurement.
+    pub(crate) fn record_backlog(&self, messages: Option<u64>, now: Mono) {
+        let mut state = self.state.lock();
+        let earlier = state.backlog.filter(|earlier| {
+            Some(earlier.messages) <= messages && earlier.measured_at < state.last_receive
+        });
+        let duration =
+            earlier.map(|it| it.duration + now.since(it.measured_at)).unwrap_or_default();
+        state.backlog = messages.map(|messages| Backlog { messages, duration, measured_at: now });
+    }
+
+    pub(crate) fn receive_succeeded(&self, messages: usize, now: Mono) {
         let mut state = self.state.lock();
         state.last_receive = now;
+        if messages > 0 {
+            state.backlog = None;
+        }
 
         let subscription = &*self.subscription;
         match state.condition {

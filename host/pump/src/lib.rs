@@ -49,7 +49,7 @@
 //! - `receive`, `process`, `redrive`: the three activities, which share `router` and `context`.
 //! - `binding`: calls and decisions.
 //! - `record`, `waiter`, `incoming`: a message's reports, its waits, and its count and age.
-//! - `leases`, `lanes`, `limits`, `effects` and the rest: mechanisms that call none of the above,
+//! - `leases`, `lanes`, `limits`, `verdict` and the rest: mechanisms that call none of the above,
 //!   except for the log and the counters in `record`.
 
 mod binding;
@@ -75,6 +75,7 @@ mod router;
 mod settings;
 mod signals;
 mod status;
+mod verdict;
 mod waiter;
 mod window;
 

@@ -15,6 +15,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use pumphouse_contract::Message;
+use pumphouse_contract::health::OtherHosts;
 use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::{Condition, SubscriptionStatus};
 use tokio::time::{sleep, timeout};
@@ -215,7 +216,29 @@ impl Pump {
 
     /// Starts no calls for this long, because the handler asked for a hold on another host.
     pub fn hold_for(&self, duration: Duration) {
-        self.context.carryover.hold_for(duration, self.context.now());
+        self.context.hold().extend(duration);
+    }
+
+    /// Lets the status judge the health by the messages of the other hosts too.
+    pub fn set_other_hosts(&self, others: OtherHosts) {
+        let Context { bindings, unmatched, health, carryover, .. } = &*self.context;
+        for recorder in bindings.iter().map(|it| it.recorder()).chain([unmatched]) {
+            for results in others.results.iter().filter(|it| *it.handler == *recorder.name) {
+                recorder.activity.results.record_success_elsewhere(results);
+            }
+        }
+        if others.are_busy {
+            health.record_backlog(None, self.context.now());
+        }
+        *carryover.other_results.lock() = others.results;
+    }
+
+    /// Takes a measurement of the messages that the source could deliver. If the source keeps
+    /// having some, but delivers none, the subscription is stalled.
+    pub fn record_backlog(&self, available: Option<u64>) {
+        let is_idle = self.context.progress.in_flight() == 0;
+        let backlog = available.filter(|count| *count > 0 && is_idle);
+        self.context.health.record_backlog(backlog, self.context.now());
     }
 
     /// Ends a hold, but not a pause.

@@ -24,7 +24,6 @@ use crate::incoming::Incoming;
 use crate::lanes::Place;
 use crate::limits::Slot;
 use crate::record::attempt::AttemptRecord;
-use crate::record::log;
 use crate::router::{Route, route};
 use crate::waiter::{Recall, Recalled, Waiter};
 
@@ -275,8 +274,7 @@ async fn handle(
     let decision = match binding.handle(attempt).await {
         Ok(decision) => decision,
         Err(Recalled) if attempt.record.unfinished_call_since.is_some() => {
-            log::call_aborted(context.name(), message);
-            context.recorder.released_without_outcome();
+            binding.recorder().call_aborted(message);
             Decision::RELEASE_NOW
         }
         // The call has ended, but its mark isn't written.
@@ -290,7 +288,8 @@ async fn handle(
             Err(RedriveError::Duplicate)
         }
         Decision::Ack => {
-            binding.recorder().confirmed(message, &decision);
+            let record = &attempt.record;
+            binding.recorder().confirmed(record.incoming, &decision, record.version.as_deref());
             Ok(())
         }
         // Only an acknowledgement is a success (D-4).

@@ -1,30 +1,45 @@
-//! Computes the status of a subscription: whether its *pump* (its receiving loop) works, and if
-//! not, why. A *binding* is one of its handlers. A *hold* is a time without calls that a handler
-//! has asked for.
+//! Computes the status of a subscription: whether its messages get done, and if not, why.
 //!
 //! This is the only definition of health: `pumphouse status`, the web UI, the metric and its alert
-//! show the condition and the problem from here. `record/results.rs` judges each binding's
-//! messages.
+//! show the condition and the problem from here. `verdict.rs` judges each binding's messages.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use pumphouse_contract::health::Results;
 use pumphouse_contract::ports::{Activity, BindingStatus, Condition, SubscriptionStatus};
 
 use crate::binding::Binding;
 use crate::context::Context;
+use crate::record::results::seconds;
+use crate::verdict::{self, STALLED_AFTER_SECONDS, Verdict};
 
 /// A pump counts as stalled if it makes no progress for as long as its handlers' deadlines, plus
 /// this time.
 const MAX_EXTRA_WAIT: Duration = Duration::from_mins(2);
 
+/// What the recent messages of all hosts say.
+#[derive(Default)]
+struct Judgement {
+    /// `Failing` or `Stalled`, and why.
+    problem: Option<(Condition, String)>,
+    notices: BTreeMap<String, String>,
+    awaits_first_success: bool,
+    /// This host's part, if the others need it.
+    results: Vec<Results>,
+}
+
 pub(crate) fn current(context: &Context) -> SubscriptionStatus {
+    let Judgement { problem: verdict, mut notices, awaits_first_success, results } = judge(context);
+    notices.extend(other_notices(context));
+
     let about = |handler: &str, text: &str| context.subscription.about(handler, text);
     let (condition, problem) = match context.health.status(about) {
         stopping @ (Condition::Draining | Condition::Stopped, _) => stopping,
         _ if context.signals.pause.is_paused() => (Condition::Paused, None),
-        (Condition::Running, _) => condition_while_running(context),
+        (Condition::Running, _) => condition_while_running(context, verdict),
         (Condition::Starting, _) if is_first_receive_delayed(context) => {
-            condition_while_running(context)
+            condition_while_running(context, verdict)
         }
         other => other,
     };
@@ -42,6 +57,9 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
         name: context.name().to_owned(),
         condition,
         problem,
+        notices,
+        awaits_first_success: awaits_first_success && condition != Condition::Paused,
+        results,
         in_flight: context.progress.in_flight(),
         oldest_in_progress: context.progress.oldest(context.now()),
         oldest_unfinished: context.carryover.oldest_unfinished.get(context.now()),
@@ -75,49 +93,93 @@ fn binding_status(binding: &Binding) -> BindingStatus {
     BindingStatus { handler: binding.name().to_owned(), activity }
 }
 
-/// The condition and the problem of a pump whose broker answers.
-fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
-    let first_problem = |problem_of: fn(&Binding) -> Option<String>| {
-        let describe = |it: &Binding| Some(context.subscription.about(it.name(), &problem_of(it)?));
-        context.bindings.iter().find_map(describe)
-    };
+fn judge(context: &Context) -> Judgement {
+    let recorders = context.bindings.iter().map(|it| it.recorder()).chain([&context.unmatched]);
+    let own = Vec::from_iter(recorders.map(|recorder| recorder.results()));
+    let others = context.carryover.other_results.lock();
+    let now = seconds(context.subscription.clock.wall());
 
-    let start_problem = || first_problem(|it| it.settings().handler.version().start_problem());
-    if let Some(problem) = first_problem(Binding::transaction_problem).or_else(start_problem) {
+    let (mut judgement, mut has_success) = (Judgement::default(), false);
+    for results in &own {
+        let Results { handler, version, .. } = results;
+        let same = others.iter().filter(|it| it.handler == *handler && it.version == *version);
+        let hosts = Vec::from_iter(same.chain([results]));
+
+        let is_handler = **handler != *context.unmatched.name;
+        let about = |text: String| match is_handler {
+            true => context.subscription.about(handler, &text),
+            false => text,
+        };
+        match verdict::judge(&hosts, now) {
+            Verdict::Failing(text) => {
+                _ = judgement.problem.get_or_insert((Condition::Failing, about(text)))
+            }
+            Verdict::Stalled(text) => {
+                _ = judgement.problem.get_or_insert((Condition::Stalled, about(text)))
+            }
+            Verdict::SomeFail(text) => {
+                _ = judgement.notices.insert(format!("failures of {handler}"), about(text))
+            }
+            Verdict::Done => {}
+        }
+        if is_handler {
+            judgement.awaits_first_success |= verdict::has_only_failed(&hosts, now);
+            has_success |= hosts.iter().any(|it| !it.successes.is_empty());
+        }
+    }
+    judgement.awaits_first_success |= !has_success && context.progress.in_flight() > 0;
+
+    // Successes matter only next to failures, so the usual report stays small.
+    if own.iter().chain(&*others).any(Results::has_unfinished) {
+        judgement.results = own;
+    }
+    judgement
+}
+
+/// What needs attention, although messages get done.
+fn other_notices(context: &Context) -> impl Iterator<Item = (String, String)> {
+    let notices = [
+        ("batches", first_problem(context, Binding::batch_problem)),
+        ("count", missing_count(context)),
+        ("memory", context.limits.memory.problem()),
+        ("source", context.subscription.source.notice()),
+    ];
+    notices.into_iter().filter_map(|(kind, text)| Some((kind.to_owned(), text?)))
+}
+
+/// The condition and the problem of a pump whose broker answers.
+fn condition_while_running(
+    context: &Context,
+    verdict: Option<(Condition, String)>,
+) -> (Condition, Option<String>) {
+    let first = |problem_of| first_problem(context, problem_of);
+    let start_problem = || first(|it| it.settings().handler.version().start_problem());
+    if let Some(problem) = first(Binding::transaction_problem).or_else(start_problem) {
         return (Condition::Waiting, Some(problem));
     }
 
-    let failing = context.bindings.iter().find_map(|binding| failing_messages(context, binding));
-    let long_hold = context.hold().problem(context.carryover.totals().handled, context.now());
-    if context.hold().is_active() {
-        let problem = long_hold.or(failing.map(|(_, problem)| problem));
-        return (Condition::Held, problem.or_else(|| first_problem(missing_grant)));
-    }
-
     let stuck = context.removals().stuck_message(context.now());
-    let stuck = first_problem(Binding::crash_guard_problem).or(stuck);
-    let stuck = first_problem(Binding::lock_problem).or(stuck);
-    let stuck = stuck.or_else(|| missing_count(context));
-    let stall = || Some((Condition::Stalled, long_hold.or_else(|| blocked_reason(context))?));
-    let (condition, problem) = match failing.or_else(stall) {
+    let stuck =
+        first(Binding::lock_problem).or_else(|| first(Binding::crash_guard_problem)).or(stuck);
+    let (condition, problem) = match verdict {
         // A stuck message is the more specific cause.
         Some((condition, problem)) => (condition, stuck.or(Some(problem))),
-        None => (Condition::Running, stuck),
+        None if context.hold().is_active() => (Condition::Held, stuck),
+        None => match blocked_reason(context) {
+            Some(reason) => (Condition::Stalled, stuck.or(Some(reason))),
+            None => (Condition::Running, stuck),
+        },
     };
 
     // Report all of these problems together, because any of them may be the cause of another.
-    let problems = first_problem(missing_grant).into_iter().chain(problem);
-    let problems = problems.chain(first_problem(Binding::batch_problem));
-    let problems = problems.chain(context.subscription.source.problem());
-    let problems = problems.chain(context.limits.memory.problem());
+    let problems = [first(missing_grant), problem, context.subscription.source.problem()];
+    let problems = problems.into_iter().flatten();
     (condition, problems.reduce(|first, second| format!("{first}; also, {second}")))
 }
 
-fn failing_messages(context: &Context, binding: &Binding) -> Option<(Condition, String)> {
-    let version = binding.settings().handler.version();
-    let results = &binding.recorder().activity.results;
-    let (condition, problem) = results.problem(version.digest(), context.now())?;
-    Some((condition, context.subscription.about(binding.name(), &problem)))
+fn first_problem(context: &Context, problem_of: fn(&Binding) -> Option<String>) -> Option<String> {
+    let describe = |it: &Binding| Some(context.subscription.about(it.name(), &problem_of(it)?));
+    context.bindings.iter().find_map(describe)
 }
 
 /// Describes the latest request that was denied because the handler lacks a grant. That is a
@@ -137,9 +199,18 @@ fn missing_count(context: &Context) -> Option<String> {
     context.recorder.is_count_missing().then(|| problem.to_owned())
 }
 
-/// Why the pump is blocked, if it has removed no message for a long time: either a message doesn't
-/// finish, or nothing is received.
+/// Why the pump gets nothing done although no message fails: the source doesn't deliver, a message
+/// doesn't finish, or the pump doesn't receive.
 fn blocked_reason(context: &Context) -> Option<String> {
+    if let Some(backlog) = context.health.backlog()
+        && let seconds @ STALLED_AFTER_SECONDS.. = backlog.duration.as_secs()
+    {
+        return Some(format!(
+            "the source has {} messages, but has delivered none for {seconds} s; another consumer or a deferred message with the same key may block them",
+            backlog.messages
+        ));
+    }
+
     let settings = &context.subscription.settings;
     let deadline = settings.lease.deadline;
     // A message may wait for its batch, share its call, and then run alone.

@@ -94,6 +94,22 @@ test("1,000 subscriptions stay a small page", async ({ page, startHost }) => {
   await expectAccessible(page, "many-subscriptions");
 });
 
+test("a destination that doesn't count its dead letters ends the all-clear", async ({ page, startHost }) => {
+  // Embedded queues always count, so change the host's response.
+  await page.route("**/dead-letters/summary", async (route) => {
+    const destinations = [
+      { name: "empty", is_configured: true, depth: 0 },
+      { name: "silent", is_configured: true, depth: null },
+      { name: "removed", is_configured: false, depth: null },
+    ];
+    await route.fulfill({ json: { total: 0, groups: [], destinations } });
+  });
+  await signIn(page, await startHost(SHIPPING));
+
+  await expect(page.getByText("didn't report a number of dead letters")).toHaveText(/^\s*silent didn't/);
+  await expect(heading(page)).toHaveText("No known problems");
+});
+
 test("a warning about a queue is shown, and ends the all-clear", async ({ page, startHost }) => {
   // Embedded queues never cause a warning, so add one to the host's response.
   await page.route("**/status", async (route) => {

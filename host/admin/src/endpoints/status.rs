@@ -1,23 +1,32 @@
 //! Health, readiness, status, pausing and metrics.
 
+use std::collections::BTreeSet;
+use std::time::{Duration, SystemTime};
+
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Extension, Path, Query};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use pumphouse_contract::ports::Actor;
+use pumphouse_store::dead_letters::Filter;
 use pumphouse_store::tokens::Role;
 use serde::Deserialize;
 use serde_json::json;
+use tokio::time::timeout;
 use utoipa::IntoParams;
 
+use super::timeline::MAX_SERIES;
 use crate::access::caller::Caller;
+use crate::attention;
 use crate::hosts::{UnconfirmedPause, totals, wait_for_hosts};
 use crate::http::response::{ApiError, ApiResult, json_response};
-use crate::json::{Problem, Readiness, ReadinessStatus, Status, UnreadQueue};
-use crate::ports::{Metrics, ReadinessCheck};
+use crate::json::{AttentionItem, Problem, Readiness, ReadinessStatus, Status, UnreadQueue};
+use crate::ports::{AdminPorts, Metrics, ReadinessCheck};
 
 /// The media type that Prometheus expects.
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+/// How long the list of what needs attention waits for the store.
+const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Answers while the process works
 #[utoipa::path(get, path = "/healthz", security(()), responses((status = OK, description = "Alive", body = Object)))]
@@ -55,6 +64,10 @@ pub(crate) struct StatusQuery {
     /// Whether to show only this host, even if it shares a store.
     #[serde(default)]
     local: bool,
+    /// Whether to add the list of what needs attention. For that, the host asks the brokers how many
+    /// dead letters they have.
+    #[serde(default)]
+    attention: bool,
 }
 
 /// Returns the state of subscriptions and handlers
@@ -67,7 +80,7 @@ pub(crate) async fn status(
     query: Result<Query<StatusQuery>, QueryRejection>,
 ) -> ApiResult {
     let ports = caller.ports(Role::Read)?;
-    let Query(StatusQuery { waiting, local }) = query?;
+    let Query(StatusQuery { waiting, local, attention }) = query?;
     let depths =
         if waiting { ports.subscriptions.depths(None).await } else { ports.timeline.last_depths() };
     let reports = ports.hosts.reports(local).await;
@@ -85,7 +98,7 @@ pub(crate) async fn status(
         waiting: queue.messages,
         is_destination: queue.is_destination,
     });
-    let status = Status {
+    let mut status = Status {
         configuration_problem: ports.subscriptions.rejected_configuration(),
         subscriptions,
         handlers: handlers.collect(),
@@ -98,8 +111,35 @@ pub(crate) async fn status(
         },
         version: reports.own.version,
         store_problem: reports.store_problem,
+        attention: None,
     };
+    if attention {
+        status.attention = Some(find_attention(&ports, &status).await);
+    }
     Ok(json_response(StatusCode::OK, status))
+}
+
+/// A slow store only leaves out what it would have added, because the rest matters most then.
+async fn find_attention(ports: &AdminPorts, status: &Status) -> Vec<AttentionItem> {
+    let chart = async {
+        let names = attention::with_backlog(&status.subscriptions).into_iter().take(MAX_SERIES);
+        let names = BTreeSet::from_iter(names);
+        if names.is_empty() {
+            return None;
+        }
+        let watched = ports.subscriptions.list().into_iter().filter(|it| names.contains(&*it.name));
+        timeout(STORE_TIMEOUT, ports.timeline.chart(None, watched.collect())).await.ok()?.ok()
+    };
+    let summary = async {
+        match timeout(STORE_TIMEOUT, ports.dead_letters.summary(Filter::default())).await {
+            Ok(summary) => summary.map_err(|error| error.to_string()),
+            Err(_) => Err(format!("the store didn't answer within {STORE_TIMEOUT:?}")),
+        }
+    };
+
+    let (chart, summary) = tokio::join!(chart, summary);
+    let summary = summary.as_ref().map_err(String::as_str);
+    attention::find(status, summary, chart.as_ref(), SystemTime::now().into())
 }
 
 /// Pauses a subscription on all hosts, also across restarts

@@ -8,6 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use pumphouse_contract::health::Results;
 use pumphouse_contract::names::{short_digest, tenant_of};
 use pumphouse_contract::ports::{
     Handlers, SubscriptionStatus, Subscriptions, Tenants, UnfinishedMessage,
@@ -61,6 +62,12 @@ pub struct SubscriptionReport {
     pub is_paused: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) problem: Option<String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) notices: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) awaits_first_success: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) results: Vec<Results>,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) handled: u64,
     #[serde(skip_serializing_if = "is_default")]
@@ -193,6 +200,8 @@ impl HostReport {
     pub fn encode(mut self) -> String {
         for subscription in self.subscriptions.values_mut() {
             subscription.problem.iter_mut().for_each(truncate);
+            subscription.notices.values_mut().for_each(truncate);
+            subscription.results.iter_mut().for_each(|results| truncate(&mut results.cause));
             if !is_all_handlers(&subscription.handler) {
                 subscription.bindings.clear();
             }
@@ -215,6 +224,9 @@ impl SubscriptionReport {
             handler: status.handler,
             condition: status.condition.label().to_owned(),
             problem: status.problem,
+            notices: status.notices,
+            awaits_first_success: status.awaits_first_success,
+            results: status.results,
             handled: status.activity.counts.handled,
             deferred: status.activity.counts.deferred,
             failed: status.activity.counts.failed,

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use pumphouse_contract::health::OtherHosts;
 use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::{BoxFuture, Condition};
 use pumphouse_contract::store::{StoreError, StoreResult};
@@ -89,6 +90,19 @@ impl Reports {
         [&self.own].into_iter().chain(others.flat_map(|(report, _)| report)).collect()
     }
 
+    /// What the other living hosts report about a subscription's messages.
+    #[must_use]
+    pub fn other_hosts(&self, subscription: &str) -> OtherHosts {
+        let others = self.living().into_iter().skip(1);
+        let reports = others.filter_map(|host| host.subscriptions.get(subscription));
+        OtherHosts {
+            results: reports.clone().flat_map(|it| it.results.clone()).collect(),
+            are_busy: reports
+                .into_iter()
+                .any(|it| it.in_flight > 0 || it.messages_per_second > 0.0),
+        }
+    }
+
     /// The name of a living host that has this tenant in its configuration. A host with an older
     /// version of Pumphouse doesn't report its tenants, so it counts as having every tenant.
     #[must_use]
@@ -118,7 +132,8 @@ impl Reports {
 
     /// The last reports of the silent hosts. Omits a host if a living host has the same name, which
     /// means that it was restarted.
-    pub(crate) fn silent(&self) -> Vec<&HostReport> {
+    #[must_use]
+    pub fn silent(&self) -> Vec<&HostReport> {
         let living = self.living();
         let others = self.others.iter().flat_map(|(report, _)| report);
         others.filter(|host| living.iter().all(|it| it.name != host.name)).collect()

@@ -6,6 +6,7 @@
     reason = "the comments become the API's description, which omits the obvious"
 )]
 
+mod attention;
 pub(crate) mod bindings;
 mod deliveries;
 pub(crate) mod failed_requests;
@@ -18,6 +19,7 @@ pub(crate) mod strict;
 mod tenants;
 mod workers;
 
+pub use attention::{AttentionItem, AttentionLevel};
 pub use bindings::BindingCounts;
 pub use deliveries::{
     CallResult, Delivery, DeliveryList, JsonFault, JsonOutcome, PublishedMessage,

@@ -5,6 +5,7 @@ use pumphouse_contract::ports::UnfinishedMessage;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::attention::AttentionItem;
 use super::bindings::BindingCounts;
 use super::failed_requests::FailedRequest;
 use super::last_error::LastError;
@@ -51,6 +52,9 @@ pub struct Status {
     /// Why the shared store can't be used. The status then shows only this host.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub store_problem: Option<String>,
+    /// What needs attention, errors first. Missing unless the request asks for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub attention: Option<Vec<AttentionItem>>,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -59,7 +63,15 @@ pub struct Subscription {
     /// Whether it is running, paused, held or undeployed, and has no problem.
     pub healthy: bool,
     pub condition: String,
+    /// Why its messages don't get done.
     pub problem: Option<String>,
+    /// What needs attention without making it unhealthy. Missing if there is nothing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notices: Vec<String>,
+    /// True if a handler's version has got messages, and none of them has succeeded yet. Otherwise
+    /// missing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_first_success: bool,
     /// Risky and unverified settings of its queues, each with the remedy. Missing if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,

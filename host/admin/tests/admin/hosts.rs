@@ -63,11 +63,10 @@ fn fake_host(problem: Option<String>) -> FakeHost {
         problem,
         in_flight: 2,
         oldest_in_progress: None,
-        oldest_unfinished: None,
         handler: "t0000/a".into(),
         bindings: vec![BindingStatus { handler: "t0000/a".into(), activity: activity.clone() }],
-        unmatched: 0,
         activity,
+        ..SubscriptionStatus::default()
     };
     FakeHost { tenants: 1, subscriptions: vec![orders].into(), ..FakeHost::default() }
 }

@@ -48,11 +48,10 @@ fn subscription(name: &str, condition: Condition, problem: Option<&str>) -> Subs
         problem: problem.map(Into::into),
         in_flight: 2,
         oldest_in_progress: Some(Duration::from_millis(1500)),
-        oldest_unfinished: None,
         handler: "t0000/a".into(),
         bindings: vec![BindingStatus { handler: "t0000/a".into(), activity: activity.clone() }],
-        unmatched: 0,
         activity,
+        ..SubscriptionStatus::default()
     }
 }
 

@@ -16,6 +16,11 @@ export function command(name, options = {}, values = []) {
   return ["pumphouse", name, ...rest].join(" ");
 }
 
+/** For arguments that the host has chosen. */
+export function commandOf(words) {
+  return ["pumphouse", ...words.map(quote)].join(" ");
+}
+
 /** A subcommand of `dead-letters`, for a filter in the API's format. */
 export function deadLetterCommand(name, { ids, ...filter }, options = {}) {
   const all = !ids && selectsAll(filter);

@@ -1,6 +1,6 @@
 // The list of handlers.
 
-import { isUndeployed } from "../lib/attention.js";
+import { isUndeployed } from "../lib/status.js";
 import { html } from "../lib/html.js";
 import {
   Badge,

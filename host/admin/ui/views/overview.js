@@ -1,22 +1,17 @@
 // Answers "is everything all right, and if not, what do I do?"
 
-import { useMemo, useState } from "preact/hooks";
-import {
-  findAttention,
-  queueWarnings,
-  subscriptionsToWatch,
-  uncountedDestinations,
-} from "../lib/attention.js";
+import { useState } from "preact/hooks";
+import { command, commandOf } from "../lib/commands.js";
 import { capitalize, count, duration, number, rate, sum } from "../lib/format.js";
 import { html } from "../lib/html.js";
-import { isFresh, useClock } from "../lib/poll.js";
+import { isFresh, SLOW_MS, useClock, usePoll } from "../lib/poll.js";
 import { links } from "../lib/router.js";
+import { queueWarnings, uncountedDestinations } from "../lib/status.js";
 import {
   Badge,
   Button,
   Card,
   Command,
-  ErrorNotice,
   Icon,
   Loaded,
   Text,
@@ -43,13 +38,11 @@ const HOST_COLUMNS = [
 
 export function Overview({ status, summary }) {
   const { subscriptions, workers, hosts = [] } = status.data;
-  const activity = useActivity(subscriptionsToWatch(subscriptions));
+  const activity = useActivity([]);
+  const attention = usePoll("status?attention=true", { intervalMs: SLOW_MS });
   const uncounted = uncountedDestinations(summary.data);
   const warnings = queueWarnings(subscriptions);
-  const items = useMemo(
-    () => findAttention(status.data, summary.data, activity.data),
-    [status.data, summary.data, activity.data],
-  );
+  const items = attention.data?.attention ?? [];
 
   const liveHosts = Math.max(1, hosts.filter((host) => !host.is_silent).length);
   const perSecond = sum(subscriptions.map((it) => it.messages_per_second));
@@ -59,15 +52,11 @@ export function Overview({ status, summary }) {
     <${Headline}
       total=${items.length}
       level=${items[0]?.level}
-      sources=${[status, summary, activity]}
+      sources=${[status, summary, attention]}
       isCertain=${uncounted.length === 0 && warnings.length === 0}
     />
     ${items.length === 0 && uncounted.length > 0 && html`<${Uncounted} names=${uncounted} />`}
     ${workers?.warnings.map((text) => html`<${IsolationWarning} text=${text} />`)}
-    ${
-      !status.error &&
-      html`<${ErrorNotice} error=${summary.error} title="Can't check the dead letters" />`
-    }
     ${items.length > 0 && html`<${Attention} items=${items} />`}
     <${Card} title="Last hour" tools=${now}>
       <${Loaded} result=${activity} what="the last hour">
@@ -126,7 +115,7 @@ function Attention({ items }) {
 
   return html`<section class="card" aria-label="Needs attention">
     <ul class="rows">
-      ${items.slice(0, limit).map((item) => html`<${Item} key=${item.key} item=${item} />`)}
+      ${items.slice(0, limit).map((item) => html`<${Item} key=${keyOf(item)} item=${item} />`)}
     </ul>
     ${
       hidden > 0 &&
@@ -138,17 +127,35 @@ function Attention({ items }) {
   </section>`;
 }
 
-function Item({ item: { level, subject, text, detail, link, command, resume } }) {
+function keyOf({ kind, subject }) {
+  return `${kind} ${subject}`;
+}
+
+function Item({ item }) {
+  const { level, subject, text, detail } = item;
   return html`<li>
     <${Icon} level=${level} />
     <p class="grow">
       <strong><${Text} value=${subject} max=${140} /></strong> ${text}
       ${detail && html`: <span class="muted"><${Text} value=${detail} max=${300} /></span>`}
     </p>
-    ${link && html`<a class="button small" href=${link.href}>${link.label}</a>`}
-    ${command && html`<${Command} text=${command} />`}
-    ${resume && html`<${PauseButton} subscription=${resume} />`}
+    <${Action} item=${item} />
   </li>`;
+}
+
+/** A link or a button if the page can do the next step, and otherwise a command. */
+function Action({ item: { kind, subscription, handler, group, command: words } }) {
+  const link = (href, label) => html`<a class="button small" href=${href}>${label}</a>`;
+
+  if (kind === "paused") {
+    return html`<${PauseButton} subscription=${{ name: subscription, condition: kind }} />`;
+  }
+  if (kind === "dead-letters") {
+    return link(group ? links.list({ group }) : links.groups({ handler }), "Show dead letters");
+  }
+  if (words.length > 0) return html`<${Command} text=${commandOf(words)} />`;
+  if (handler) return link(links.handler(handler), "Show handler");
+  return html`<${Command} text=${command("status", { subscription })} />`;
 }
 
 /**

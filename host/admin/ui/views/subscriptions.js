@@ -2,7 +2,7 @@
 
 import { useState } from "preact/hooks";
 import { path, request, withQuery } from "../lib/api.js";
-import { canResume, isRunning, seriesOf } from "../lib/attention.js";
+import { canResume, isRunning, seriesOf } from "../lib/status.js";
 import { handlersOf, isAllHandlers } from "../lib/bindings.js";
 import { command } from "../lib/commands.js";
 import { capitalize, count, number, rate } from "../lib/format.js";

@@ -167,6 +167,7 @@ impl Backend {
         let now = self.clock.wall();
         queue.read(|index| Depth {
             messages: Some(index.len() as u64),
+            available: None,
             oldest_age: index.oldest().map(|oldest| now.since(oldest)),
         })
     }

@@ -142,7 +142,7 @@ impl Sink for TopicSink {
                 Role::Source(spec) => source::depth(client, &spec).map(Some),
             };
             match self.client.run(count).await {
-                Ok(messages) => Ok(Depth { messages, oldest_age: None }),
+                Ok(messages) => Ok(Depth { messages, ..Depth::default() }),
                 Err(error) => Err(error.into_publish_error(self.name(), false)),
             }
         })

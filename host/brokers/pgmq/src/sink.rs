@@ -60,6 +60,7 @@ impl PgmqSink {
         let age: Option<f64> = column(&row, "age")?;
         Ok(Depth {
             messages: messages.try_into().ok(),
+            available: column::<i64>(&row, "available")?.try_into().ok(),
             oldest_age: age.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok()),
         })
     }

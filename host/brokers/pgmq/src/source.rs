@@ -220,7 +220,7 @@ impl Source for PgmqSource {
         Box::pin(extend_by_release(self, receipt, lease))
     }
 
-    fn problem(&self) -> Option<String> {
+    fn notice(&self) -> Option<String> {
         self.rows.problem()
     }
 

@@ -113,7 +113,7 @@ impl Sink for RabbitmqSink {
             let Some(name) = self.spec.queue() else { return Ok(Depth::default()) };
             self.provision_late().await?;
             match management::get_depth(&self.publisher.client, name).await {
-                Ok(messages) => Ok(Depth { messages, oldest_age: None }),
+                Ok(messages) => Ok(Depth { messages, available: messages, oldest_age: None }),
                 Err(error) => Err(error.into_publish_error(name, false)),
             }
         })

@@ -112,7 +112,7 @@ impl Losses {
     }
 
     /// Describes the last loss, if it is recent.
-    pub(crate) fn problem(&self) -> Option<String> {
+    pub(crate) fn last(&self) -> Option<String> {
         let state = self.state.lock();
         let (at, problem) = state.last_loss.as_ref()?;
         (at.elapsed() < SHOWN_FOR).then(|| problem.clone())

@@ -51,12 +51,12 @@ impl StreamSink {
         let mut script = DEPTH.key(&self.stream.name);
         script.arg(self.stream.group()).arg(self.stream.starts_at_end());
         let client = &self.server.client;
-        let (messages, oldest_id): (Option<u64>, Option<String>) =
+        let (messages, available, oldest_id): (Option<u64>, Option<u64>, Option<String>) =
             client.run(&script, client.timeouts.admin).await?;
 
         let now = self.server.clock.wall();
         let oldest = oldest_id.and_then(|id| wire::time_in_id(&id, now));
-        Ok(Depth { messages, oldest_age: oldest.map(|time| now.since(time)) })
+        Ok(Depth { messages, available, oldest_age: oldest.map(|time| now.since(time)) })
     }
 }
 

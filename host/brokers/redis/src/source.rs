@@ -339,7 +339,11 @@ impl Source for GroupSource {
     }
 
     fn problem(&self) -> Option<String> {
-        self.losses.problem().or_else(|| self.archive.problem())
+        self.archive.problem()
+    }
+
+    fn notice(&self) -> Option<String> {
+        self.losses.last()
     }
 }
 

@@ -76,11 +76,11 @@ impl SqsSink {
             self.max_message_bytes.store(max_bytes, Ordering::Relaxed);
         }
 
-        let counts =
-            DEPTH_ATTRIBUTES.iter().filter_map(|name| attributes.get(name)?.parse::<u64>().ok());
-        let messages = counts.reduce(u64::saturating_add);
+        let count = |name| attributes.get(name)?.parse::<u64>().ok();
+        let messages = DEPTH_ATTRIBUTES.iter().filter_map(count).reduce(u64::saturating_add);
+        let available = count(&QueueAttributeName::ApproximateNumberOfMessages);
         // SQS reports the oldest message's age only to CloudWatch.
-        Ok(Depth { messages, oldest_age: None })
+        Ok(Depth { messages, available, oldest_age: None })
     }
 }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Result, anyhow};
-use pumphouse_admin::{Handler, Readiness, Status, Subscription, TenantShortage};
+use pumphouse_admin::{AttentionItem, AttentionLevel, Handler, Readiness, Status, Subscription};
 use pumphouse_contract::names::{short_digest, tenant_of};
 use pumphouse_contract::routing::is_all_handlers;
 use pumphouse_telemetry::Escaped;
@@ -22,6 +22,9 @@ use crate::remote::hosts::{self, LIMITS_NOTE};
 
 /// The value of `NotReady::condition` for a handler.
 const HAS_PROBLEM: &str = "problem";
+
+/// The text shows this many of the items that need attention.
+const MAX_ITEMS: usize = 20;
 
 /// The fields that the status of a single subscription omits.
 const HOST_FIELDS: [&str; 3] = ["version", "configuration_problem", "unread_queues"];
@@ -53,7 +56,7 @@ pub(crate) fn status(arguments: &args::Status) -> Result<Exit> {
         return timeline::show(&client, &Vec::from_iter(names), arguments.json);
     }
 
-    let status = select(client.get("/status?waiting=true")?)?;
+    let status = select(client.get("/status?waiting=true&attention=true")?)?;
     if !arguments.json {
         show(&status);
         return Ok(Exit::Done);
@@ -77,7 +80,8 @@ pub(super) fn find_subscription<'a>(status: &'a Status, name: &str) -> Result<&'
 /// The part of the status that is about one subscription and its handlers.
 fn only_subscription(mut status: Status, name: &str) -> Result<Status> {
     let subscription = find_subscription(&status, name)?;
-    let tenant = tenant_of(&subscription.handler).to_owned();
+    let own_handler = subscription.handler.clone();
+    let tenant = tenant_of(&own_handler).to_owned();
     let handlers: Vec<_> = subscription.bindings.iter().map(|it| it.handler.clone()).collect();
     let is_selected = |about: &String| about == name || handlers.contains(about);
 
@@ -85,6 +89,12 @@ fn only_subscription(mut status: Status, name: &str) -> Result<Status> {
     status.handlers.retain(|handler| handlers.contains(&handler.name));
     status.workers.failures.retain(|failure| failure.tenant == tenant);
     status.workers.shortages.retain(|shortage| shortage.tenant == tenant);
+    if let Some(items) = &mut status.attention {
+        items.retain(|item| match (&item.subscription, &item.handler) {
+            (Some(about), _) | (None, Some(about)) => is_selected(about) || *about == own_handler,
+            (None, None) => item.tenant.as_ref() == Some(&tenant),
+        });
+    }
     for host in status.hosts.iter_mut().flatten() {
         host.problems.retain(|problem| problem.about.as_ref().is_none_or(is_selected));
     }
@@ -117,8 +127,13 @@ fn not_ready(readiness: Readiness, status: Status) -> Vec<NotReady> {
         add("shared store", "unavailable", status.store_problem);
     }
 
-    for subscription in status.subscriptions.into_iter().filter(|it| !it.healthy) {
-        add(&subscription.name, &subscription.condition, subscription.problem);
+    for subscription in status.subscriptions {
+        if !subscription.healthy {
+            add(&subscription.name, &subscription.condition, subscription.problem);
+        } else if subscription.awaits_first_success {
+            let problem = "its handler's version has got messages, and none has succeeded yet";
+            add(&subscription.name, "unproven", Some(problem.to_owned()));
+        }
     }
     for handler in status.handlers.into_iter().filter(|it| it.problem.is_some()) {
         add(&handler.name, HAS_PROBLEM, handler.problem);
@@ -149,11 +164,6 @@ fn show(status: &Status) {
     if let Some(problem) = &status.store_problem {
         print(format!("only this host is shown: {}\n", Escaped(problem)));
     }
-    if let Some(problem) = &status.configuration_problem {
-        print(format!(
-            "the configuration file has errors, and an earlier one is in use: {problem}\n"
-        ));
-    }
     for warning in &status.workers.warnings {
         print(format!("{}\n", Escaped(warning)));
     }
@@ -165,28 +175,33 @@ fn show(status: &Status) {
     show_handlers(&status.handlers, with_problems);
     show_canaries(&status.handlers);
     show_failures(status);
-    show_unread_queues(status);
-    for shortage in &status.workers.shortages {
-        print(format!("\n{}", describe_shortage(shortage)));
-    }
     for warning in describe_warnings(&status.subscriptions) {
         print(format!("\n{warning}"));
-    }
-
-    for handler in status.handlers.iter().filter(|it| is_undeployed(it, &status.subscriptions)) {
-        let name = Escaped(&handler.name);
-        print(format!("\n{name} has no version yet; its messages wait for `pumphouse deploy`"));
     }
     if let Some(hosts) = &status.hosts {
         print(format!("\n{}\n\n{LIMITS_NOTE}", hosts::describe(hosts)));
     }
+    show_attention(status.attention.as_deref().unwrap_or_default());
 }
 
-fn describe_shortage(shortage: &TenantShortage) -> String {
-    let TenantShortage { tenant, host, waits_for, advice } = shortage;
-    let resource = waits_for.replace('-', " ");
-    let on_host = host.as_ref().map(|host| format!(" on {host}")).unwrap_or_default();
-    escape(&format!("warning: tenant {tenant} waits for {resource}{on_host}; {advice}"))
+fn show_attention(items: &[AttentionItem]) {
+    if !items.is_empty() {
+        print("\nNEEDS ATTENTION");
+    }
+    for AttentionItem { level, subject, text, detail, command, .. } in items.iter().take(MAX_ITEMS)
+    {
+        let level = if *level == AttentionLevel::Error { "error" } else { "warning" };
+        let command = match command.join(" ") {
+            arguments if arguments.is_empty() => arguments,
+            arguments => format!("; run `pumphouse {arguments}`"),
+        };
+        print(escape(&format!("{level}: {subject} {text}{command}")));
+        let detail = detail.as_deref().unwrap_or_default();
+        detail.lines().for_each(|line| print(format!("  {}", Escaped(line))));
+    }
+    if items.len() > MAX_ITEMS {
+        print(format!("and {} more; --json lists all", items.len() - MAX_ITEMS));
+    }
 }
 
 /// One line for each warning, which names all its subscriptions.
@@ -201,22 +216,6 @@ pub(super) fn describe_warnings(subscriptions: &[Subscription]) -> Vec<String> {
         .into_iter()
         .map(|(warning, names)| format!("warning: {}: {}", names.join(", "), Escaped(warning)))
         .collect()
-}
-
-fn is_undeployed(handler: &Handler, subscriptions: &[Subscription]) -> bool {
-    let Handler { name, digest, component, compiling, problem, .. } = handler;
-    let has_nothing =
-        digest.is_empty() && component.is_empty() && compiling.is_none() && problem.is_none();
-
-    // A deployed handler has these empty fields too until the host has loaded it, which may wait
-    // for the handler's database. So return false while one of its subscriptions is still starting
-    // or waiting.
-    let uses_it = |it: &&Subscription| it.bindings.iter().any(|binding| binding.handler == *name);
-    has_nothing && !subscriptions.iter().filter(uses_it).any(is_not_started)
-}
-
-fn is_not_started(subscription: &Subscription) -> bool {
-    matches!(subscription.condition.as_str(), "starting" | "waiting")
 }
 
 fn subscriptions(entries: &[Subscription], with_problems: bool) -> String {
@@ -239,8 +238,7 @@ fn subscriptions(entries: &[Subscription], with_problems: bool) -> String {
     let rows: Vec<_> = entries.iter().flat_map(subscription_rows).collect();
     let mut table = table(&columns, &rows);
 
-    let notes = entries.iter().flat_map(|it| [lower_limit_note(it), raise_limit_hint(it)]);
-    let notes: Vec<_> = notes.flatten().collect();
+    let notes: Vec<_> = entries.iter().filter_map(lower_limit_note).collect();
     if !notes.is_empty() {
         table = format!("{table}\n\n{}", notes.join("\n"));
     }
@@ -295,18 +293,6 @@ fn lower_limit_note(subscription: &Subscription) -> Option<String> {
     Some(escape(&format!("{key} limits the concurrency of {} to {calls}", subscription.name)))
 }
 
-/// Says which limit to raise, if that would make the subscription faster.
-fn raise_limit_hint(subscription: &Subscription) -> Option<String> {
-    let key = subscription.concurrency_limited_by.as_deref().unwrap_or("its `concurrency`");
-    subscription.needs_more_concurrency.then(|| {
-        escape(&format!(
-            "subscription {} has waiting messages, but processors are idle; raise {key} if the \
-             servers that its handler calls can take more load",
-            subscription.name
-        ))
-    })
-}
-
 fn show_unfinished(subscriptions: &[Subscription]) {
     let columns =
         [Left("SUBSCRIPTION"), Left("OLDEST UNFINISHED MESSAGE"), Right("AGE"), Left("KEY")];
@@ -358,10 +344,6 @@ fn show_canaries(handlers: &[Handler]) {
             escape(canary.counts.first_failure.as_ref().map_or("", |failure| &failure.error)),
         ])
     });
-
-    show_table(&[Left("HANDLER"), Left("WHY ITS CANARY WAS ROLLED BACK")], handlers, |handler| {
-        Some(vec![escape(&handler.name), escape(handler.canary_error.as_ref()?)])
-    });
 }
 
 fn show_failures(status: &Status) {
@@ -389,21 +371,6 @@ fn show_failures(status: &Status) {
     });
 }
 
-fn show_unread_queues(status: &Status) {
-    show_table(
-        &[Left("EMBEDDED QUEUE"), Right("WAITING"), Left("NOTE")],
-        &status.unread_queues,
-        |queue| {
-            let note = if queue.is_destination {
-                "see `pumphouse dead-letters`"
-            } else {
-                "no subscription reads it"
-            };
-            Some(vec![escape(&queue.name), queue.waiting.to_string(), note.to_owned()])
-        },
-    );
-}
-
 /// Prints a table of the entries for which `row` returns cells, or nothing if there are no such
 /// entries. If a row has more cells than there are columns, the last ones are omitted.
 fn show_table<T>(columns: &[Column], entries: &[T], row: impl Fn(&T) -> Option<Vec<String>>) {
@@ -423,18 +390,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_shortage_says_who_waits_and_what_to_do() {
-        let shortage = TenantShortage {
-            tenant: "acme".into(),
-            host: Some("b".into()),
-            waits_for: "open-files".into(),
-            advice: "raise the limit".into(),
-        };
-        let expected = "warning: tenant acme waits for open files on b; raise the limit";
-        assert_eq!(describe_shortage(&shortage), expected);
-    }
-
-    #[test]
     fn a_deployment_waits_for_everything_that_does_not_work() {
         let subscription = |name: &str, healthy, condition: &str, problem| Subscription {
             name: name.into(),
@@ -452,6 +407,14 @@ mod tests {
                 subscription("paused", true, "paused", None),
                 subscription("new", false, "starting", None),
                 subscription("stuck", false, "running", Some("can't delete".into())),
+                Subscription {
+                    awaits_first_success: true,
+                    ..subscription("deployed", true, "running", None)
+                },
+                Subscription {
+                    notices: vec!["a loss".into()],
+                    ..subscription("trimmed", true, "running", None)
+                },
             ],
             handlers: vec![handler("a/good", None), handler("a/bad", Some("no file".into()))],
             ..Status::default()
@@ -459,23 +422,7 @@ mod tests {
 
         let entries = not_ready(Readiness::Stopping, status);
         let names: Vec<_> = entries.iter().map(|entry| &*entry.name).collect();
-        assert_eq!(names, ["host", "configuration", "new", "stuck", "a/bad"]);
-    }
-
-    #[test]
-    fn a_handler_that_is_not_loaded_yet_is_not_called_undeployed() {
-        let handler = Handler { name: "a/b".into(), ..Handler::default() };
-        let subscription = |condition: &str| {
-            let binding = json!({ "handler": "a/b" });
-            Subscription {
-                condition: condition.into(),
-                bindings: vec![serde_json::from_value(binding).unwrap()],
-                ..Subscription::default()
-            }
-        };
-
-        assert!(is_undeployed(&handler, &[subscription("undeployed")]));
-        assert!(!is_undeployed(&handler, &[subscription("waiting")]));
+        assert_eq!(names, ["host", "configuration", "new", "stuck", "deployed", "a/bad"]);
     }
 
     #[test]

@@ -13,6 +13,7 @@ use utoipa::ToSchema;
 use super::sink::PublishError;
 use crate::activity::{Activity, UnreadQueue};
 use crate::future::BoxFuture;
+use crate::health::Results;
 use crate::store::StoreResult;
 use crate::{Message, Outgoing};
 
@@ -29,9 +30,10 @@ pub struct UnfinishedMessage {
 }
 
 /// The condition of a pump.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Condition {
     /// The broker hasn't answered yet.
+    #[default]
     Starting,
     /// The broker answered the last receive.
     Running,
@@ -84,14 +86,20 @@ pub enum Actor {
 }
 
 /// The status of a subscription.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SubscriptionStatus {
     /// The subscription's name.
     pub name: String,
     /// The condition of its pump.
     pub condition: Condition,
-    /// A problem that an operator should look at, if there is one.
+    /// Why its messages don't get done.
     pub problem: Option<String>,
+    /// What needs attention without making it unhealthy, by a label for each kind.
+    pub notices: BTreeMap<String, String>,
+    /// Whether a handler's version has got messages, and none of them has succeeded yet.
+    pub awaits_first_success: bool,
+    /// What the other hosts need to judge its health. Empty while no host has unfinished messages.
+    pub results: Vec<Results>,
     /// The number of messages in progress.
     pub in_flight: usize,
     /// How long the oldest of them has been in progress.

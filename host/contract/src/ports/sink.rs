@@ -33,6 +33,8 @@ pub enum PublishError {
 pub struct Depth {
     /// Messages that are waiting, in progress or delayed.
     pub messages: Option<u64>,
+    /// Those of them that nobody has received, and that aren't delayed.
+    pub available: Option<u64>,
     /// The age of the oldest message.
     pub oldest_age: Option<Duration>,
 }

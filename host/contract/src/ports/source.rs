@@ -212,9 +212,15 @@ pub trait Source: Send + Sync {
         0
     }
 
-    /// A problem that an operator should look at although receives succeed, such as recently lost
-    /// messages. The status shows it. Must not block.
+    /// Why some messages can't be delivered, although receives succeed. It makes the subscription
+    /// unhealthy. Must not block.
     fn problem(&self) -> Option<String> {
+        None
+    }
+
+    /// Something that needs an operator's attention but keeps no message from being handled now,
+    /// such as a recent loss. Must not block.
+    fn notice(&self) -> Option<String> {
         None
     }
 

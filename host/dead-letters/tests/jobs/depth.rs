@@ -36,7 +36,8 @@ async fn s_7_the_index_reports_what_the_broker_does_not() {
         ("dead", (Some(0), None), (Some(0), None)),
         ("other", (None, None), (Some(0), None)),
     ] {
-        let depth = depths.complete(destination, Depth { messages, oldest_age }).await;
+        let depth =
+            depths.complete(destination, Depth { messages, available: None, oldest_age }).await;
         let hours = depth.oldest_age.map(|age| age.as_secs() / HOUR.as_secs());
         assert_eq!((depth.messages, hours), expected, "{destination} {messages:?} {oldest_age:?}");
     }

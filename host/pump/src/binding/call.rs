@@ -367,6 +367,9 @@ impl Caller {
         } else {
             Ending::Finished { has_committed: false }
         };
+        if matches!(ending, Ending::Aborted) {
+            self.recorder.observer.record(Event::CallAborted);
+        }
         if report.has_write_after_commit && !self.committer.repeats_writes() {
             undone_commit::prevent_repeat(&mut report, &mut ending, is_canary);
         }
@@ -374,7 +377,7 @@ impl Caller {
     }
 
     fn start_hold(&self, hold: Duration) {
-        self.carryover.hold_for(hold, self.subscription.clock.mono());
+        self.carryover.hold.extend(hold);
         if let Some(tell_other_hosts) = &self.subscription.on_hold {
             tell_other_hosts(hold);
         }

@@ -21,7 +21,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use pumphouse_contract::message_memory::CountedBytes;
-use pumphouse_contract::ports::{Action, SettleFailure};
+use pumphouse_contract::ports::{Action, SettleFailure, Version};
 use pumphouse_contract::routing::{BindingState, Unmatched};
 use pumphouse_contract::{BrokerCount, Decision, Delivery, Reason, RejectionCause, TraceContext};
 use tokio::time::sleep;
@@ -152,7 +152,11 @@ impl Processor<'_> {
         self.context.recorder.received(&self.incoming);
         self.incoming.load_retry_window().await; // how much of the setting `retry.window` is used up
 
-        match route(self.context, &self.incoming) {
+        let route = route(self.context, &self.incoming);
+        if !matches!(route, Route::Unmatched { .. }) && self.incoming.may_be_first_delivery() {
+            self.context.unmatched.record_success(&self.incoming);
+        }
+        match route {
             Route::One(binding) => self.process_with_one(binding, waiter).await,
             Route::Several(bindings) => {
                 Box::pin(self.process_with_several(&bindings, waiter)).await
@@ -192,7 +196,7 @@ impl Processor<'_> {
         let is_removed =
             self.settle(action, Some(binding.recorder()), record.span.context(), waiter).await;
         if is_removed {
-            binding.recorder().confirmed(self.leased.message(), &decision);
+            binding.recorder().confirmed(&self.incoming, &decision, record.version.as_deref());
         }
         is_removed
     }
@@ -216,7 +220,7 @@ impl Processor<'_> {
                 binding.recorder().call_lost_lease(&mut attempt.record, started, &decision);
                 return decision;
             }
-            Some(_) => log::call_aborted(self.context.name(), self.leased.message()),
+            Some(_) => binding.recorder().call_aborted(self.leased.message()),
             None if signals.is_releasing() => {
                 Box::pin(self.wait_for_pending_receives(&mut attempt.waiter)).await;
             }
@@ -231,7 +235,9 @@ impl Processor<'_> {
         if attempt.record.unfinished_call_since.is_none() && !needs_count {
             self.undo_count();
         }
-        self.count_release_without_outcome();
+        if attempt.record.unfinished_call_since.is_none() {
+            self.count_release_without_outcome();
+        }
         self.decide_recalled()
     }
 
@@ -298,7 +304,7 @@ impl Processor<'_> {
             if action == Action::Remove
                 && let Some(binding) = decided_by
             {
-                binding.not_removed(message, &error.text, self.leased.time_left());
+                binding.not_removed(&self.incoming, &error.text, self.leased.time_left());
             }
 
             let was_draining = signals.drain.is_cancelled();
@@ -401,7 +407,7 @@ impl Processor<'_> {
 
         let is_removed = self.settle(action, None, record.span.context(), waiter).await;
         if is_removed {
-            recorder.confirmed(self.leased.message(), &decision);
+            recorder.confirmed(&self.incoming, &decision, None);
         }
         is_removed
     }
@@ -439,12 +445,12 @@ impl Processor<'_> {
             Action::Remove => Action::Remove,
         };
 
-        let decided_by = last.as_ref().map(|(binding, _)| binding.recorder());
+        let decided_by = last.as_ref().map(|(binding, ..)| binding.recorder());
         let is_removed = self.settle(action, decided_by, None, waiter).await;
         if is_removed {
             schedule.forget();
-            if let Some((binding, decision)) = last {
-                binding.recorder().confirmed(self.leased.message(), &decision);
+            if let Some((binding, decision, called)) = last {
+                binding.recorder().confirmed(&self.incoming, &decision, called.as_deref());
             }
         }
         is_removed
@@ -454,13 +460,13 @@ impl Processor<'_> {
     /// on, so that a crash repeats only the call that it interrupts.
     ///
     /// The result of the last binding to finish isn't saved, because the message is then removed.
-    /// Returns that binding and its decision, to be counted after the removal.
+    /// Returns that binding, its decision and its version, to be counted after the removal.
     async fn call_due_bindings<'a>(
         &self,
         bindings: &[&'a Binding],
         schedule: &mut Schedule<'a>,
         waiter: &mut Waiter<'_>,
-    ) -> Option<(&'a Binding, Decision)> {
+    ) -> Option<(&'a Binding, Decision, Option<Arc<dyn Version>>)> {
         for &binding in bindings {
             let wait = match schedule.state(binding) {
                 BindingState::DueIn(wait) if wait <= MAX_EARLY_WAIT => wait,
@@ -484,17 +490,18 @@ impl Processor<'_> {
                 }
                 _ => schedule.set(binding, action.into()),
             }
+            let called = record.version.clone();
             waiter.slot.end_call();
 
             if schedule.action() == Action::Remove {
-                return Some((binding, decision));
+                return Some((binding, decision, called));
             }
             if self.save_result(binding, &decision, schedule, waiter).await.is_err() {
                 log::state_not_saved(self.context.name(), binding.name(), self.leased.message());
                 break;
             }
             if action == Action::Remove {
-                binding.recorder().confirmed(self.leased.message(), &decision);
+                binding.recorder().confirmed(&self.incoming, &decision, called.as_deref());
             }
         }
         None

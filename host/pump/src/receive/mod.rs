@@ -175,7 +175,7 @@ impl Receiver {
         limits.expect_calls(deliveries.len());
         self.context.linger.record_receive(request.max, deliveries.len());
         observer.record(Event::Received { messages: deliveries.len(), took });
-        health.receive_succeeded(clock.mono());
+        health.receive_succeeded(deliveries.len(), clock.mono());
         Ok(deliveries)
     }
 

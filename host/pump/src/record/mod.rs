@@ -20,7 +20,6 @@ pub(crate) mod oldest;
 pub(crate) mod removals;
 pub(crate) mod results;
 pub(crate) mod spans;
-pub(crate) mod streak;
 pub(crate) mod subscription;
 pub(crate) mod tail;
 
@@ -30,6 +29,7 @@ use std::time::Duration;
 use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
 use pumphouse_contract::canary::CanaryFailure;
 use pumphouse_contract::copy::shorten;
+use pumphouse_contract::health::Results;
 use pumphouse_contract::ports::{
     Action, DeliveryResult, Event, Handler, Interruption, Observer, Ordering, RetryCause,
     SpanSubject, Version,
@@ -41,9 +41,10 @@ use pumphouse_contract::{
 use self::activity::ActivityRecorder;
 use self::attempt::{AttemptRecord, TimedReport};
 use self::log::{MAX_TEXT_BYTES, short_id};
-use self::results::Failure;
+use self::results::{Unfinished, UnfinishedKind};
 use self::spans::DeliverySpan;
 use self::subscription::SubscriptionRecorder;
+use crate::incoming::Incoming;
 use crate::settings::{BindingSettings, Subscription};
 
 /// Records the attempts of one binding. A pump has one more, for messages that match no binding.
@@ -66,8 +67,14 @@ impl Recorder {
             Some(binding) => (binding.handler_name(), &binding.observer),
             None => (parent.subscription.all_handlers(), &parent.subscription.observer),
         };
+        let activity = parent.carryover.activity_of(&name);
+        match binding {
+            Some(binding) => activity.results.set_version(binding.handler.version().digest()),
+            None => activity.results.clear(), // a reload may have repaired the filters
+        }
+
         Self {
-            activity: parent.carryover.activity_of(&name),
+            activity,
             name,
             observer: observer.clone(),
             handler: binding.map(|binding| binding.handler.clone()),
@@ -118,6 +125,12 @@ impl Recorder {
         self.call_ended(record, TimedReport { report, took }, decision);
     }
 
+    /// Records a call that a shutdown has aborted.
+    pub(crate) fn call_aborted(&self, message: &Message) {
+        log::call_aborted(&self.subscription().name, message);
+        self.observer.record(Event::CallAborted);
+    }
+
     /// Records the end of an attempt. `action` is what the decision means at the source: a
     /// rejection becomes a removal if its dead letter is published, and a release if not. It is
     /// `None` for a redrive, where a dead letter goes to its handler without the source.
@@ -139,7 +152,7 @@ impl Recorder {
         // A failed redrive doesn't count against the binding's health, because it says nothing
         // about the source's messages.
         if let Some(action) = action {
-            self.record_failed_attempt(record, decision, action);
+            self.record_unfinished_attempt(record, decision, action);
         }
         self.end_span(record, decision);
 
@@ -159,23 +172,55 @@ impl Recorder {
 
     /// Counts a message as handled or rejected. Call it only after the broker or the store has
     /// confirmed the decision, because until then the message may come back.
-    pub(crate) fn confirmed(&self, message: &Message, decision: &Decision) {
+    pub(crate) fn confirmed(
+        &self,
+        incoming: &Incoming<'_>,
+        decision: &Decision,
+        called: Option<&dyn Version>,
+    ) {
         self.activity.record_done(decision);
-        if *decision == Decision::Ack && !self.is_for_unmatched() {
-            self.activity.results.record_success(&message.id, self.subscription().clock.mono());
+        if *decision != Decision::Ack || self.is_for_unmatched() {
+            return;
+        }
+        // The first test spares most messages a look at the current version.
+        let results = &self.activity.results;
+        if called.is_none_or(|it| results.is_of_version(it.digest())) || self.is_current(called) {
+            self.record_success(incoming);
         }
     }
 
+    /// For the recorder of unmatched messages, a success is a message that has found a handler.
+    pub(crate) fn record_success(&self, incoming: &Incoming<'_>) {
+        let now = self.subscription().clock.wall();
+        self.activity.results.record_success(
+            &incoming.message.id,
+            incoming.may_be_first_delivery(),
+            now,
+        );
+    }
+
     /// Records that the broker didn't confirm a decision, so that the message comes back.
-    pub(crate) fn not_removed(&self, message: &Message, error: &str, retry_in: Duration) {
+    pub(crate) fn not_removed(&self, incoming: &Incoming<'_>, error: &str, retry_in: Duration) {
         let cause = format!("the broker didn't remove a message: {error}");
-        self.record_failure(self.new_failure(message, &cause, Some(retry_in)), None);
+        self.record_unfinished(incoming, None, UnfinishedKind::Failed, &cause, Some(retry_in));
+    }
+
+    /// The recent results of the handler's current version.
+    pub(crate) fn results(&self) -> Results {
+        self.follow_version();
+        self.activity.results.get(&self.name, self.subscription().clock.wall())
     }
 
     /// Reports a call that will be repeated after a *hold*, a timed stop that the handler has asked
     /// for. Sends the call to `tail` and the trace, and then clears it from the record. A hold can
     /// be long, so the next call gets a new span.
     pub(crate) fn retry_after_hold(&self, record: &mut AttemptRecord<'_>, decision: &Decision) {
+        let (incoming, hold) =
+            (record.incoming, record.call.as_ref().and_then(|it| it.report.hold));
+        let id = short_id(incoming.message);
+        let cause = format!("message {id} asked for a hold, which `pumphouse resume` ends");
+        let called = record.version.as_deref();
+        self.record_unfinished(incoming, called, UnfinishedKind::Held, &cause, hold);
         self.end_span(record, decision);
         self.show_in_tail(record, || Outcome::Defer(None));
 
@@ -284,58 +329,69 @@ impl Recorder {
         }
     }
 
-    /// Counts the attempt against the binding's health, unless the handler has acknowledged the
-    /// message. A deferral with a delay that the handler has chosen doesn't count either, because
-    /// it is deliberate.
-    fn record_failed_attempt(
+    /// Counts the attempt against the binding's health, unless the message is done.
+    fn record_unfinished_attempt(
         &self,
         record: &AttemptRecord<'_>,
         decision: &Decision,
         action: Action,
     ) {
+        use UnfinishedKind::{Delayed, Failed, Released};
+
         let result = record.call.as_ref().map(|call| &call.report.result);
-        let (cause, is_counted) = match (decision, result) {
-            (Decision::Ack, _) | (Decision::Release { .. }, Some(Ok(Outcome::Defer(Some(_))))) => {
-                return;
-            }
+        let (kind, cause) = match (decision, result) {
+            (Decision::Ack, _) => return,
             (_, Some(Err(Fault { kind, detail, .. }))) => {
-                (format!("handler failed ({kind}): {detail}"), true)
+                (Failed, format!("handler failed ({kind}): {detail}"))
             }
-            (Decision::Reject(_, cause), _) => (format!("a message was rejected: {cause}"), true),
-            (_, Some(Ok(Outcome::Defer(None)))) => {
-                ("the handler deferred a message".to_owned(), true)
+            (Decision::Reject(_, cause), _) => (Failed, format!("a message was rejected: {cause}")),
+            (_, Some(Ok(Outcome::Defer(delay)))) => {
+                let kind = if delay.is_some() { Delayed } else { Failed };
+                (kind, "the handler deferred a message".to_owned())
             }
-            _ => ("a message was released without an answer from the handler".to_owned(), false),
+            _ => (Released, "a message was released without an answer from the handler".to_owned()),
         };
 
         let retry_in = if let Action::Release(delay) = action { Some(delay) } else { None };
-        let failure = self.new_failure(record.incoming.message, &cause, retry_in);
-        self.record_failure(Failure { is_counted, ..failure }, record.version.as_deref());
+        self.record_unfinished(record.incoming, record.version.as_deref(), kind, &cause, retry_in);
     }
 
-    fn new_failure<'a>(
+    fn record_unfinished(
         &self,
-        message: &'a Message,
+        incoming: &Incoming<'_>,
+        called: Option<&dyn Version>,
+        kind: UnfinishedKind,
         cause: &str,
         retry_in: Option<Duration>,
-    ) -> Failure<'a> {
-        let is_ordered = self.subscription().source.capabilities().ordering == Ordering::Key;
-        Failure {
-            message_id: &message.id,
-            blocks_others: is_ordered && message.ordering_key.is_some(),
-            is_counted: true,
+    ) {
+        if !self.is_current(called) {
+            return;
+        }
+
+        let Subscription { source, clock, .. } = self.subscription();
+        let is_ordered = source.capabilities().ordering == Ordering::Key;
+        let blocks_key = is_ordered && incoming.message.ordering_key.is_some();
+        let unfinished = Unfinished {
+            message_id: &incoming.message.id,
+            kind,
+            blocks_others: blocks_key || kind == UnfinishedKind::Held,
+            is_first_delivery: incoming.may_be_first_delivery(),
             retry_in,
             cause: shorten(cause, MAX_TEXT_BYTES),
-        }
+        };
+        self.activity.results.record_unfinished(unfinished, clock.wall());
     }
 
-    /// Ignores a failure of another version than the current one, such as a call that has outlasted
-    /// a rollback.
-    fn record_failure(&self, failure: Failure<'_>, called: Option<&dyn Version>) {
-        let Some(current) = self.handler.as_ref().map(|handler| handler.version()) else { return };
-        if called.is_none_or(|called| called.digest() == current.digest()) {
-            let now = self.subscription().clock.mono();
-            self.activity.results.record_failure(failure, current.digest(), now);
+    /// Whether a call's result counts for the health. That of a canary doesn't, nor that of a call
+    /// which has outlasted a deployment.
+    fn is_current(&self, called: Option<&dyn Version>) -> bool {
+        self.follow_version();
+        called.is_none_or(|called| self.activity.results.is_of_version(called.digest()))
+    }
+
+    fn follow_version(&self) {
+        if let Some(handler) = &self.handler {
+            self.activity.results.set_version(handler.version().digest());
         }
     }
 

@@ -12,7 +12,7 @@ use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::UnfinishedMessage;
 use pumphouse_contract::{Message, Mono};
 
-use super::streak::FORGET_AFTER;
+use crate::verdict::FORGET_AFTER_SECONDS;
 
 /// The maximum length of the message's id and of its ordering key. Senders can make them very long,
 /// and the host includes both in each heartbeat, its periodic report to the other hosts.
@@ -55,7 +55,7 @@ impl OldestUnfinished {
         now: Mono,
     ) {
         let hash = self.hasher.hash_one(&message.id);
-        let expires_at = now.plus(delay).plus(FORGET_AFTER);
+        let expires_at = now.plus(delay).plus(Duration::from_secs(FORGET_AFTER_SECONDS));
 
         let mut messages = self.messages.lock();
         if let Some(known) = messages.get_mut(&hash) {

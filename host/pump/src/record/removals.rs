@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use pumphouse_contract::Mono;
 
-use super::streak::FORGET_AFTER;
+use crate::verdict::FORGET_AFTER_SECONDS;
 
 /// After this many failed removals in a row, the pump slows down. Otherwise it would keep
 /// handling messages that will be delivered again.
@@ -65,7 +65,7 @@ impl Removals {
     /// messages are removed. `due` is the time of the message's next delivery.
     pub(crate) fn record_stuck(&self, message_id: &str, cause: String, due: Mono) {
         let mut state = self.state.lock();
-        let expires_at = due.plus(FORGET_AFTER);
+        let expires_at = due.plus(Duration::from_secs(FORGET_AFTER_SECONDS));
         state.stuck = Some(Stuck { message_id: message_id.to_owned(), cause, expires_at });
         self.has_failures.store(true, Ordering::Relaxed);
     }

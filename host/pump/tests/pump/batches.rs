@@ -90,7 +90,9 @@ impl BatchHandler {
             let report = CallReport { hold: Some(CALL), ..CallReport::outcome(Outcome::Ack) };
             return report.map_result(|_| Ok(vec![Outcome::Defer(None); ids.len()]));
         }
-        CallReport::outcome(Outcome::Ack).map_result(|_| (self.answer)(&ids))
+        let result = (self.answer)(&ids);
+        let was_aborted = result.as_ref().is_err_and(|fault| fault.kind == FaultKind::Starved);
+        CallReport { was_aborted, ..CallReport::outcome(Outcome::Ack) }.map_result(|_| result)
     }
 
     /// A subscription that rejects a message after one failure.
@@ -295,13 +297,15 @@ async fn b_3_a_batch_that_loses_one_lease_costs_the_other_messages_no_delivery()
 async fn the_status_shows_batches_that_keep_failing_without_a_bad_message() {
     let starves =
         |ids: &[String]| only_alone(ids).or(Err(Fault::new(FaultKind::Starved, "no room")));
-    for (answer, ids, has_problem) in
-        [(only_alone as Answer, "a b c", true), (starves, "a b c", true), (by_id, "a bad c", false)]
-    {
+    for (answer, ids, has_problem, aborts) in [
+        (only_alone as Answer, "a b c", true, 0),
+        (starves, "a b c", true, 3),
+        (by_id, "a bad c", false, 0),
+    ] {
         let setup = BatchHandler::new(answer).setup(Has::Nothing);
         let pump = setup.start();
         for round in 0..3 {
-            assert_eq!(pump.status().problem, None);
+            assert_eq!(pump.status().notices.get("batches"), None);
             ids.split(' ').for_each(|id| {
                 let id = if id == "bad" { id.to_owned() } else { format!("{id}{round}") };
                 setup.source.forget_deliveries(&id);
@@ -310,8 +314,9 @@ async fn the_status_shows_batches_that_keep_failing_without_a_bad_message() {
             wait_until_empty(&setup).await;
         }
 
-        let problem = pump.status().problem.unwrap_or_default();
+        let problem = pump.status().notices.remove("batches").unwrap_or_default();
         assert_eq!(problem.contains("3 batches in a row failed"), has_problem, "{problem}");
+        assert_eq!(setup.events.count("CallAborted"), aborts);
         stop(&pump).await;
     }
 }

@@ -6,8 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use pumphouse_contract::health::OtherHosts;
 use pumphouse_contract::ports::{BoxFuture, Call, Condition, Handler, SettleFailure, Version};
-use pumphouse_contract::{Budget, Fault, FaultKind, Message, Outcome, Reason, Rejection};
+use pumphouse_contract::{Budget, Fault, FaultKind, Jitter, Message, Outcome, Reason, Rejection};
 use pumphouse_pump::{Pump, Recipients, SharedLimit};
 use tokio::time::sleep;
 
@@ -15,6 +16,7 @@ use crate::common::{
     CAPABILITIES, CONCURRENT, FakeHandler, Setup, always, counting_concurrency, eventually, setup,
     stop,
 };
+use crate::several_handlers::only_type;
 
 fn with_handler(handler: FakeHandler) -> Setup {
     setup(CAPABILITIES, CONCURRENT, handler)
@@ -26,6 +28,13 @@ fn assert_problem(pump: &Pump, condition: Condition, text: &str) {
     assert!(!status.is_healthy(), "{status:?}");
     assert_eq!(status.condition, condition, "{status:?}");
     assert!(status.problem.as_ref().unwrap().contains(text), "{status:?}");
+}
+
+#[track_caller]
+fn assert_notice(pump: &Pump, text: &str) {
+    let status = pump.status();
+    assert!(status.is_healthy(), "{status:?}");
+    assert!(status.notices.values().any(|it| it.contains(text)), "{status:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -41,29 +50,30 @@ async fn an_idle_subscription_and_a_single_long_deferral_are_healthy() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_source_can_report_a_problem_while_it_delivers() {
+async fn a_source_can_report_a_problem_or_a_notice_while_it_delivers() {
     let setup = with_handler(always(Outcome::Ack));
     let pump = setup.start();
-    *setup.source.problem.lock().unwrap() = Some("records were deleted".to_owned());
+    *setup.source.problem.lock().unwrap() = Some("a partition has no leader".to_owned());
     setup.source.publish("a", None);
     eventually("handled", || setup.source.left() == 0).await;
-    assert_problem(&pump, Condition::Running, "records were deleted");
+    assert_problem(&pump, Condition::Running, "no leader");
 
     *setup.source.problem.lock().unwrap() = None;
-    assert!(pump.status().is_healthy());
+    *setup.source.notice.lock().unwrap() = Some("records were deleted".to_owned());
+    assert_notice(&pump, "records were deleted");
 }
 
 #[tokio::test(start_paused = true)]
-async fn c_8_a_delivery_without_the_expected_count_is_a_problem_until_one_has_it() {
+async fn c_8_a_delivery_without_the_expected_count_needs_attention_until_one_has_it() {
     let setup = with_handler(always(Outcome::Ack));
     let pump = setup.start();
     setup.source.publish("uncounted", None);
     eventually("handled", || setup.source.left() == 0).await;
-    assert_problem(&pump, Condition::Running, "reports no delivery count");
+    assert_notice(&pump, "reports no delivery count");
 
     setup.source.publish("counted", None);
     eventually("handled", || setup.source.left() == 0).await;
-    assert!(pump.status().is_healthy());
+    assert!(pump.status().notices.is_empty());
 }
 
 #[tokio::test(start_paused = true)]
@@ -283,7 +293,7 @@ async fn a_few_failing_messages_are_a_stall_that_their_rejection_does_not_end() 
         assert_problem(&pump, Condition::Stalled, "connection refused");
         assert_stays(&pump, false, 30 * 60).await;
         assert_eq!(dead_letters(&setup), count);
-        assert_problem(&pump, Condition::Failing, "connection refused");
+        assert_problem(&pump, Condition::Stalled, "connection refused");
 
         publish(&setup, "good", 1, None).await;
         assert!(pump.status().is_healthy());
@@ -291,15 +301,167 @@ async fn a_few_failing_messages_are_a_stall_that_their_rejection_does_not_end() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn delays_that_the_handler_chooses_are_healthy_until_the_deliveries_run_out() {
-    let mut setup = with_handler(always(Outcome::Defer(Some(Duration::from_secs(30)))));
-    setup.subscription.settings.policy.budget = Budget::Deliveries(11);
-    let pump = setup.start();
-    publish(&setup, "later", 20, None).await;
-    assert_stays(&pump, true, 290).await;
+async fn delays_that_the_handler_chooses_are_healthy_only_next_to_successes() {
+    for has_successes in [true, false] {
+        let mut setup = with_handler(FakeHandler::new(|id, _| {
+            let delay = Outcome::Defer(Some(Duration::from_secs(30)));
+            std::future::ready(Ok(if id.starts_with("good") { Outcome::Ack } else { delay }))
+        }));
+        setup.subscription.settings.policy.budget = Budget::Deliveries(100);
+        let pump = setup.start();
+        publish(&setup, "later", 20, None).await;
+        assert_stays(&pump, true, 50).await;
 
-    eventually("all rejected", || dead_letters(&setup) == 20).await;
-    assert_problem(&pump, Condition::Failing, "max_deliveries reached");
+        for round in 0..10 {
+            publish(&setup, &format!("good {round}"), has_successes.into(), None).await;
+            sleep(Duration::from_secs(20)).await;
+            assert_stays(&pump, has_successes, 20).await;
+        }
+        assert!(pump.status().notices.is_empty());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_minority_of_failed_messages_needs_attention_for_a_while() {
+    let (setup, _) = with_service(1);
+    let pump = setup.start();
+    publish(&setup, "good", 20, None).await;
+    publish(&setup, "bad", 2, None).await;
+    assert!(pump.status().notices.is_empty());
+
+    publish(&setup, "bad again", 8, None).await;
+    assert_notice(
+        &pump,
+        "10 of the last 30 messages failed; last cause: handler failed (error): conn",
+    );
+
+    publish(&setup, "good again", 5_000, None).await;
+    assert!(pump.status().notices.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn messages_that_no_handler_gets_count_as_failed() {
+    let (mut setup, _) = with_service(1);
+    setup.binding().condition = only_type("good");
+    let pump = setup.start();
+    publish(&setup, "renamed no.", 20, None).await;
+    assert_problem(&pump, Condition::Failing, "20 of the last 20 messages failed");
+
+    publish(&setup, "good no.", 30, None).await;
+    assert_notice(&pump, "20 of the last 50 messages failed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_that_the_source_does_not_deliver_is_a_stall() {
+    let setup = with_handler(always(Outcome::Ack));
+    let pump = setup.start();
+    let measure = async |available| {
+        sleep(Duration::from_mins(1)).await;
+        pump.record_backlog(Some(available));
+        pump.status().is_healthy()
+    };
+
+    // Another consumer takes them.
+    assert!(measure(9).await && measure(8).await);
+    // Another host does.
+    pump.set_other_hosts(OtherHosts { are_busy: true, ..OtherHosts::default() });
+    assert!(measure(8).await);
+
+    assert!(!measure(8).await);
+    assert_problem(&pump, Condition::Stalled, "has 8 messages, but has delivered none for 60 s");
+    publish(&setup, "m", 1, None).await;
+    assert!(pump.status().is_healthy());
+}
+
+/// Four hosts with one source.
+struct Hosts(Vec<Pump>);
+
+impl Hosts {
+    fn start(setup: &Setup) -> Self {
+        Self((0..4).map(|_| setup.start()).collect())
+    }
+
+    /// Lets the hosts exchange their results every two seconds. Returns how often they were healthy,
+    /// and how often they weren't.
+    async fn watch(&self, seconds: u64) -> [usize; 2] {
+        let mut answers = [0, 0];
+        for _ in 0..seconds / 2 {
+            let reports = Vec::from_iter(self.0.iter().map(|it| it.status().results));
+            sleep(Duration::from_secs(2)).await;
+            for (number, pump) in self.0.iter().enumerate() {
+                let others = reports.iter().enumerate().filter(|(other, _)| *other != number);
+                let results = others.flat_map(|(_, results)| results.clone()).collect();
+                pump.set_other_hosts(OtherHosts { results, are_busy: false });
+                answers[usize::from(!pump.status().is_healthy())] += 1;
+            }
+        }
+        answers
+    }
+
+    #[track_caller]
+    fn assert_shared(&self) {
+        let busy = self.0.iter().filter(|it| it.status().activity.counts.total() > 0);
+        assert!(busy.count() > 2, "the messages must move between the hosts");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn all_hosts_see_an_outage_and_its_end_although_the_retries_move_between_them() {
+    let (mut setup, is_down) = with_service(100);
+    setup.subscription.settings.policy.backoff.jitter = Jitter::Full;
+    let hosts = Hosts::start(&setup);
+    publish(&setup, "before", 100, None).await;
+    hosts.watch(120).await;
+    assert!(hosts.0.iter().all(|it| it.status().results.is_empty()));
+
+    is_down.store(true, Ordering::Relaxed);
+    publish(&setup, "during", 20, Some("key")).await;
+    hosts.watch(70).await;
+    assert_eq!(hosts.watch(9 * 60).await[0], 0);
+    hosts.assert_shared();
+
+    is_down.store(false, Ordering::Relaxed);
+    while setup.source.left() > 0 {
+        hosts.watch(2).await;
+    }
+    hosts.watch(4).await;
+    assert_eq!(hosts.watch(120).await[1], 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_message_counts_once_although_it_fails_on_several_hosts() {
+    for (bad, is_healthy) in [(3, true), (7, false)] {
+        let (setup, _) = with_service(4);
+        let hosts = Hosts::start(&setup);
+        let mut answers = [0, 0];
+        for round in 0..60 {
+            for number in 0..10 {
+                let kind = if number < bad { "bad" } else { "good" };
+                setup.source.publish(&format!("{kind} {round} {number}"), None);
+                sleep(Duration::from_millis(10)).await;
+            }
+            let seen = hosts.watch(2).await;
+            if round >= 10 {
+                answers = [answers[0] + seen[0], answers[1] + seen[1]];
+            }
+        }
+        hosts.assert_shared();
+        assert_eq!(answers[usize::from(is_healthy)], 0, "{bad} of 10 fail: {answers:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_successes_of_other_hosts_do_not_hide_one_that_fails_everything() {
+    let [(working, _), (broken, is_down)] = [with_service(1), with_service(1)];
+    is_down.store(true, Ordering::Relaxed);
+    let hosts = Hosts(vec![working.start(), broken.start()]);
+    publish(&working, "here", 100, None).await;
+    publish(&broken, "there", 10, None).await;
+
+    hosts.watch(6).await;
+    for pump in &hosts.0 {
+        assert_problem(pump, Condition::Failing, "all recent messages failed on one host");
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -389,6 +551,23 @@ impl Version for Fixed {
     fn ready(&self) -> BoxFuture<'_, Result<Box<dyn Call>, Fault>> {
         self.0.ready()
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_version_is_not_excused_by_the_successes_of_the_old_one() {
+    let mut setup = with_handler(always(Outcome::Ack));
+    let handler = Arc::new(Deployed(Mutex::new(setup.handler.version())));
+    setup.binding().handler = handler.clone();
+    let pump = setup.start();
+    publish(&setup, "good", 500, None).await;
+
+    let broken = FakeHandler::new(|_, _| async { Err(Fault::new(FaultKind::Trap, "boom")) });
+    *handler.0.lock().unwrap() = Arc::new(Fixed(broken));
+    assert!(!pump.status().awaits_first_success);
+    publish(&setup, "first", 1, None).await;
+    assert!(pump.status().awaits_first_success);
+    publish(&setup, "next", 4, None).await;
+    assert_problem(&pump, Condition::Failing, "5 of the last 5 messages failed");
 }
 
 #[tokio::test(start_paused = true)]

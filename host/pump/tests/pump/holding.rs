@@ -79,12 +79,39 @@ async fn a_hold_is_shown_and_affects_only_its_subscription() {
     other.source.publish("m", None);
     sleep(Duration::from_mins(1)).await;
     assert_eq!((held.source.ready(), other.source.left()), (vec!["later".to_owned()], 0));
-    assert!(pump.status().problem.unwrap().contains("without handling a message"));
+    assert!(pump.status().problem.unwrap().contains("asked for a hold"));
 
     pump.resume();
     eventually("called again", || held.handler.calls().len() > 1).await;
     stop(&pump).await;
     assert_eq!(held.source.left(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_successes_between_holds_do_not_hide_a_message_that_keeps_asking_for_them() {
+    const HOLD: Duration = Duration::from_secs(2);
+    // With `deferrals`, each message is throttled that often, and then succeeds.
+    for (deferrals, is_healthy) in [(usize::MAX, false), (1, true)] {
+        let calls: Mutex<Vec<String>> = Mutex::default();
+        let handler = FakeHandler::new(move |id, _| {
+            let mut calls = calls.lock().unwrap();
+            let earlier = calls.iter().filter(|it| *it == id).count();
+            calls.push(id.to_owned());
+            let is_refused = id.ends_with("00") && earlier < deferrals;
+            async move {
+                sleep(Duration::from_millis(20)).await;
+                Ok(if is_refused { Outcome::Defer(None) } else { Outcome::Ack })
+            }
+        });
+        let setup = setup(CAPABILITIES, CONCURRENT, FakeHandler { hold: Some(HOLD), ..handler });
+        (0..5_000).for_each(|n| setup.source.publish(&format!("m{n:04}"), None));
+
+        let pump = setup.start();
+        sleep(Duration::from_secs(70)).await;
+        let status = pump.status();
+        assert!(status.activity.counts.handled > 100 && setup.source.left() > 0, "{status:?}");
+        assert_eq!(status.is_healthy(), is_healthy, "{status:?}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

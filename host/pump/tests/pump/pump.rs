@@ -442,6 +442,7 @@ async fn a_shutdown_aborts_long_calls_and_releases_their_messages() {
         stop(&pump).await;
         assert!(started.elapsed() < GRACE, "{:?}", started.elapsed());
         assert_eq!(setup.source.ready(), ["m"]);
+        assert_eq!(["CallAborted", "ReleasedWithoutCall"].map(|it| setup.events.count(it)), [1, 0]);
     }
 }
 

@@ -24,7 +24,7 @@ use pumphouse_broker_common::{
 use pumphouse_config::{Binding, Config, Subscription};
 use pumphouse_contract::Clock;
 use pumphouse_contract::message_memory::MessageMemory;
-use pumphouse_contract::ports::{Queues, Sink, Source};
+use pumphouse_contract::ports::{Depth, Queues, Sink, Source};
 use pumphouse_embedded::EmbeddedBroker;
 use pumphouse_pump::{Sinks, SystemClock};
 use pumphouse_store::Store;
@@ -195,7 +195,7 @@ impl Connections {
 
     /// Asks the broker for the number of messages in a source's queue.
     pub(crate) async fn depth(&self, source: &SourceConfig) -> Option<u64> {
-        self.depth_with_sink(source, &OnceCell::new()).await
+        self.depth_with_sink(source, &OnceCell::new()).await?.messages
     }
 
     /// Like [`Self::depth`]. The request goes through a sink that publishes to the source. This
@@ -204,12 +204,12 @@ impl Connections {
         &self,
         source: &SourceConfig,
         sink: &OnceCell<Arc<dyn Sink>>,
-    ) -> Option<u64> {
+    ) -> Option<Depth> {
         let _permit = match self.find(&source.endpoint) {
             Some(lazy) => Some(lazy.depth_requests.acquire().await.ok()?),
             None => None,
         };
-        sink.get_or_try_init(|| self.publisher(source)).await.ok()?.depth().await.ok()?.messages
+        sink.get_or_try_init(|| self.publisher(source)).await.ok()?.depth().await.ok()
     }
 
     /// Whether the broker's own dead-letter policy moves a source's messages to a destination.

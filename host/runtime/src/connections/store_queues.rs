@@ -79,6 +79,7 @@ impl StoreConnection {
         let own = all.filter(|it| self.counts_for(&it.queue, wanted));
         Ok(Depth {
             messages: Some(own.clone().map(|it| it.messages).sum()),
+            available: None,
             oldest_age: own.map(|it| self.clock.wall().since(it.oldest)).max(),
         })
     }

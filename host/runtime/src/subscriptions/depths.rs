@@ -23,8 +23,7 @@ use crate::connections::Endpoints;
 const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 
 const INTERVAL: Duration = Duration::from_secs(15);
-/// Sources are measured less often than destinations, because no alert depends on a source's depth,
-/// and SQS charges for each request.
+/// Sources are measured less often than destinations, because SQS charges for each request.
 const SOURCE_INTERVAL: Duration = Duration::from_mins(1);
 /// Delays the first measurement, because starting many subscriptions already sends many requests.
 const FIRST_DELAY_PER_SUBSCRIPTION: Duration = Duration::from_millis(250);
@@ -143,7 +142,7 @@ pub(crate) fn spawn_for_source(state: &Arc<SubscriptionState>, active: &ActiveCo
         loop {
             let depth =
                 timeout(TIMEOUT, Box::pin(connections.depth_with_sink(source, &sink))).await;
-            state.set_source_depth(depth.ok().flatten());
+            state.set_source_depth(depth.ok().flatten().unwrap_or_default());
             sleep(SOURCE_INTERVAL).await;
         }
     }));

@@ -28,6 +28,8 @@ pub(crate) struct Membership {
     /// The number of living hosts, including this one. 0 if the number is unknown, or if the store
     /// isn't shared.
     living_hosts: Arc<AtomicU32>,
+    /// The number of hosts that have stopped sending heartbeats without leaving.
+    silent_hosts: AtomicU32,
     /// `None` for a single host.
     last_known: Option<Arc<LastKnownFile>>,
     /// The end of each hold that the store doesn't have yet, by subscription.
@@ -66,7 +68,12 @@ impl Membership {
         SharedStoreStatus {
             is_available: self.store_error().is_none(),
             living_hosts: self.living_hosts.load(Ordering::Relaxed).max(1),
+            silent_hosts: self.silent_hosts.load(Ordering::Relaxed),
         }
+    }
+
+    pub(crate) fn set_silent_hosts(&self, hosts: usize) {
+        self.silent_hosts.store(hosts.try_into().unwrap_or(u32::MAX), Ordering::Relaxed);
     }
 
     /// Returns the function that passes the holds of a subscription to the other hosts.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use pumphouse_config::Binding;
 use pumphouse_contract::outcome::Counts;
-use pumphouse_contract::ports::{BindingStatus, Condition, SubscriptionStatus};
+use pumphouse_contract::ports::{BindingStatus, Condition, Depth, SubscriptionStatus};
 use pumphouse_pump::{Handover, Pump, Stopped, Subscription};
 use tokio_util::sync::CancellationToken;
 
@@ -232,8 +232,11 @@ impl SubscriptionState {
         *self.source_depth.lock()
     }
 
-    pub(crate) fn set_source_depth(&self, depth: Option<u64>) {
-        *self.source_depth.lock() = depth;
+    pub(crate) fn set_source_depth(&self, depth: Depth) {
+        *self.source_depth.lock() = depth.messages;
+        if let Some(pump) = self.pump() {
+            pump.record_backlog(depth.available);
+        }
     }
 
     pub(crate) fn status(&self) -> SubscriptionStatus {
@@ -263,13 +266,11 @@ impl SubscriptionState {
             name: self.config.name.clone(),
             condition,
             problem,
-            in_flight: 0,
-            oldest_in_progress: None,
-            oldest_unfinished: None,
             handler: self.config.handler_name(),
             bindings: self.config.bindings.iter().map(binding_status).collect(),
             unmatched: earlier.as_ref().map_or(0, |status| status.unmatched),
             activity: earlier.map(|status| status.activity).unwrap_or_default(),
+            ..SubscriptionStatus::default()
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Keeps a host in step with the other hosts that share its store. Once a second, the host sends a
-//! heartbeat, and reads the pauses and holds. (A *hold* is a handler's request that its
-//! subscription starts no calls for a while.) If the store fails, the host goes on with what it
-//! read last.
+//! heartbeat, and reads the pauses and holds. If the store fails, the host goes on with what it read
+//! last. It also reads the others' reports, because their messages count for the health.
 
 use std::time::Duration;
 
-use futures_util::future::join as join_both;
+use futures_util::future::{join as join_both, join3};
+use pumphouse_admin::{HostReport, Reports};
 use pumphouse_contract::store::StoreError;
 use pumphouse_store::cluster::Cluster;
 use tokio::time::{sleep, timeout};
@@ -15,6 +15,7 @@ use crate::services::Services;
 use crate::services::report::own_report;
 
 const INTERVAL: Duration = Duration::from_secs(1);
+const REPORTS_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Sends the first heartbeat, whose answer is the number of hosts. The hosts divide each
 /// `messages_rate` among them, so this host needs that number before it receives messages.
@@ -41,8 +42,29 @@ pub(crate) async fn run(services: Services, stop: CancellationToken) {
         }
     };
 
-    stop.run_until_cancelled(join_both(exchanges, services.membership.send_holds(cluster))).await;
+    let holds = services.membership.send_holds(cluster);
+    stop.run_until_cancelled(join3(exchanges, holds, follow_other_hosts(cluster, &services))).await;
     let _ = timeout(INTERVAL, cluster.leave()).await;
+}
+
+/// Passes the other hosts' results to the pumps, and never returns. While the store fails, each
+/// host judges only its own messages.
+async fn follow_other_hosts(cluster: &dyn Cluster, services: &Services) {
+    let Services { membership, registry, .. } = services;
+    loop {
+        sleep(REPORTS_INTERVAL).await;
+        let (error, request) = (membership.store_error(), cluster.other_hosts());
+        let reports = Reports::collect(HostReport::default, error, Some(request)).await;
+
+        for subscription in registry.all() {
+            if let Some(pump) = subscription.pump() {
+                pump.set_other_hosts(reports.other_hosts(subscription.name()));
+            }
+        }
+        if !membership.had_outage() {
+            membership.set_silent_hosts(reports.silent().len());
+        }
+    }
 }
 
 /// Sends a heartbeat and reads the pauses. These are separate requests, because a store that is

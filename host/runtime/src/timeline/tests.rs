@@ -41,11 +41,10 @@ fn status(name: &str) -> SubscriptionStatus {
         problem: None,
         in_flight: 0,
         oldest_in_progress: None,
-        oldest_unfinished: None,
         handler: "acme/*".into(),
         activity: Activity::default(),
         bindings: vec![binding("acme/work"), binding("acme/audit")],
-        unmatched: 0,
+        ..SubscriptionStatus::default()
     }
 }
 

@@ -37,6 +37,8 @@ pub struct SharedStoreStatus {
     pub is_available: bool,
     /// The last known number of living hosts, including this one.
     pub living_hosts: u32,
+    /// The hosts that have stopped sending heartbeats without a shutdown.
+    pub silent_hosts: u32,
 }
 
 #[derive(Debug)]
@@ -312,6 +314,12 @@ fn sample_shared_store(store: SharedStoreStatus, scrape: &mut Scrape) {
         "pumphouse_living_hosts",
         "Hosts that share the store and divide each rate, as far as this host knows",
         vec![(Labels::new(), store.living_hosts.into())],
+    );
+
+    scrape.gauge(
+        "pumphouse_silent_hosts",
+        "Hosts that have stopped sending heartbeats without a shutdown, in the last hour",
+        vec![(Labels::new(), store.silent_hosts.into())],
     );
 }
 

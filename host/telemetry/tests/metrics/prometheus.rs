@@ -36,13 +36,17 @@ fn healthy_host() -> String {
     recorder.record(Event::Received { messages: 1, took: TOOK });
     recorder.record(call(None));
     recorder.record(Event::Redriven { result: DeadLetterResult::Handled });
-    let empty = Depth { messages: Some(0), oldest_age: None };
+    let empty = Depth { messages: Some(0), available: None, oldest_age: None };
     metrics.set_depth(ORDERS.name, Destination::DeadLetter, empty);
     let subscriptions = vec![status(ORDERS.name, Condition::Running)];
     metrics.encode(&HostStatus {
         subscriptions,
         handlers: vec![handler(None)],
-        shared_store: Some(SharedStoreStatus { is_available: true, living_hosts: 3 }),
+        shared_store: Some(SharedStoreStatus {
+            is_available: true,
+            living_hosts: 3,
+            silent_hosts: 0,
+        }),
         ..HostStatus::default()
     })
 }
@@ -74,7 +78,7 @@ fn host_with_every_problem() -> String {
         binding.record(event);
     }
     let two_days = Some(Duration::from_hours(48));
-    let depth = Depth { messages: Some(1), oldest_age: two_days };
+    let depth = Depth { messages: Some(1), available: None, oldest_age: two_days };
     metrics.set_depth(ORDERS.name, Destination::DeadLetter, depth);
     metrics.set_source_stats(ORDERS.name, 0, 0, 1);
     let mut stuck = status(ORDERS.name, Condition::Waiting);
@@ -86,7 +90,11 @@ fn host_with_every_problem() -> String {
         unread_queues: vec![UnreadQueue { name: "old".into(), messages: 1, is_destination: false }],
         is_config_rejected: true,
         isolation: None,
-        shared_store: Some(SharedStoreStatus { is_available: false, living_hosts: 3 }),
+        shared_store: Some(SharedStoreStatus {
+            is_available: false,
+            living_hosts: 3,
+            silent_hosts: 1,
+        }),
     })
 }
 

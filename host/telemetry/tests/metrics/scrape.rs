@@ -80,16 +80,13 @@ impl Sample {
 
 pub(crate) fn status(name: &str, condition: Condition) -> SubscriptionStatus {
     SubscriptionStatus {
-        activity: Default::default(),
         name: name.into(),
         condition,
-        problem: None,
         in_flight: 3,
         oldest_in_progress: Some(Duration::from_millis(2500)),
         oldest_unfinished: Some(UnfinishedMessage { age_seconds: 250, id: "m".into(), key: None }),
         handler: "acme/orders".into(),
-        bindings: Vec::new(),
-        unmatched: 0,
+        ..SubscriptionStatus::default()
     }
 }
 
@@ -154,7 +151,7 @@ pub(crate) fn encode_all_metrics() -> String {
         recorder.record(event);
     }
     metrics.subscription(ALL_HANDLERS, None).record(Event::Unmatched);
-    let depth = Depth { messages: Some(1), oldest_age: Some(took) };
+    let depth = Depth { messages: Some(1), available: None, oldest_age: Some(took) };
     metrics.set_depth(ORDERS.name, Destination::DeadLetter, depth);
     metrics.set_source_stats(ORDERS.name, 7, 1, 4);
     metrics.encode(&HostStatus {
@@ -167,6 +164,10 @@ pub(crate) fn encode_all_metrics() -> String {
         }),
         unread_queues: vec![UnreadQueue { name: "old".into(), messages: 1, is_destination: false }],
         is_config_rejected: false,
-        shared_store: Some(SharedStoreStatus { is_available: true, living_hosts: 3 }),
+        shared_store: Some(SharedStoreStatus {
+            is_available: true,
+            living_hosts: 3,
+            silent_hosts: 0,
+        }),
     })
 }

@@ -287,10 +287,14 @@ fn each_scrape_shows_the_current_status() {
         subscriptions,
         handlers,
         is_config_rejected: true,
-        shared_store: Some(SharedStoreStatus { is_available: true, living_hosts: 3 }),
+        shared_store: Some(SharedStoreStatus {
+            is_available: true,
+            living_hosts: 3,
+            silent_hosts: 0,
+        }),
         ..HostStatus::default()
     };
-    let depth = Depth { messages: Some(12), oldest_age: None };
+    let depth = Depth { messages: Some(12), available: None, oldest_age: None };
     metrics.set_depth("orders", Destination::DeadLetter, depth);
     metrics.set_depth("returns", Destination::InvalidMessage, depth);
     metrics.set_source_stats("orders", 7, 2, 4);

@@ -113,6 +113,7 @@ fn any_host_shows_the_status_of_all_hosts_on_postgres() {
 
     host_b.kill();
     host_a.wait_until(TIMEOUT, "a silent host", || run(&a, "status", &[]).contains("silent for"));
+    wait_for_gauge(&host_a, "pumphouse_silent_hosts", 1.0);
     assert_eq!(run(&a, "status", &["--ready"]), "ready\n");
 }
 

@@ -186,8 +186,9 @@ fn a_loss_is_in_the_status_the_log_and_the_metrics() {
 
     host.wait_for_metric("pumphouse_lost_messages_total", &[("subscription", "orders")], 2);
     assert_eq!(host.wait_for_line("records lost").field("level"), "ERROR");
-    let problem = host.status_of("subscriptions", "orders")["problem"].to_string();
-    assert!(problem.contains("deleted before they were handled"), "{problem}");
+    let status = env.command("status", &[]).ok().stdout;
+    assert!(status.contains("deleted before they were handled"), "{status}");
+    assert_eq!(host.status_of("subscriptions", "orders")["healthy"], true);
 }
 
 fn d_1_no_redrive_through_a_topic_that_another_group_reads() {

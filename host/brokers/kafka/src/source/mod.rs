@@ -378,6 +378,10 @@ impl Source for GroupSource {
         self.with_state(|state| state.problem(self.client.clock.mono()))?
     }
 
+    fn notice(&self) -> Option<String> {
+        self.with_state(|state| state.recent_loss(self.client.clock.mono()))?
+    }
+
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             self.interrupt();

@@ -263,9 +263,6 @@ impl State {
 
     /// The problems that `status` shows although receives succeed, joined into one text.
     pub(super) fn problem(&self, now: Mono) -> Option<String> {
-        let recent = |event: &Option<(Mono, String)>, max_age| {
-            event.as_ref().filter(|(at, _)| now.since(*at) < max_age).map(|(_, text)| text.clone())
-        };
         let max_bytes = self.max_window_bytes(self.held_bytes());
         let waiting = self
             .partitions
@@ -276,10 +273,13 @@ impl State {
         let problems = [
             without_leader.map(|it| format!("partition {it} has no leader, so its records wait")),
             waiting,
-            recent(&self.waiting_batch, WAITING_BATCH_SHOWN_FOR),
-            recent(&self.last_loss, LOSS_SHOWN_FOR),
+            recent(self.waiting_batch.as_ref(), WAITING_BATCH_SHOWN_FOR, now),
         ];
         problems.into_iter().flatten().reduce(|first, second| format!("{first}; also, {second}"))
+    }
+
+    pub(super) fn recent_loss(&self, now: Mono) -> Option<String> {
+        recent(self.last_loss.as_ref(), LOSS_SHOWN_FOR, now)
     }
 
     fn why_waiting(number: i32, partition: &OwnedPartition, max_bytes: usize) -> Option<String> {
@@ -296,4 +296,8 @@ impl State {
             None
         }
     }
+}
+
+fn recent(event: Option<&(Mono, String)>, max_age: Duration, now: Mono) -> Option<String> {
+    event.filter(|(at, _)| now.since(*at) < max_age).map(|(_, text)| text.clone())
 }

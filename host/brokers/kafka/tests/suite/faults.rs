@@ -28,7 +28,7 @@ async fn retention_that_overtakes_the_group_is_reported() {
     let source = setup.source().await;
     assert_eq!(body(&next(&*source).await), "4");
     assert_eq!(source.lost(), 3);
-    assert_says(&source.problem().unwrap(), "about 3 records of partition 0, from offset 0 to 3");
+    assert_says(&source.notice().unwrap(), "about 3 records of partition 0, from offset 0 to 3");
 }
 
 #[tokio::test]
@@ -262,7 +262,7 @@ async fn records_that_replace_lost_ones_are_not_skipped(cluster: &mut Kafka) {
     let source = setup.source().await;
     let deliveries = take(&*source, 3).await;
     assert_eq!(Vec::from_iter(deliveries.iter().map(|it| it.message.id.clone())), ids);
-    assert_says(&source.problem().unwrap(), "partition 0 was truncated or created again");
+    assert_says(&source.notice().unwrap(), "partition 0 was truncated or created again");
     assert_eq!(source.lost(), 1);
     source.close().await;
 }
@@ -302,7 +302,7 @@ async fn a_running_host_notices_a_truncation_even_if_the_new_records_look_the_sa
     proxies[leader].network().restore().await;
 
     let loss = async || {
-        let problem = source.problem()?;
+        let problem = source.notice()?;
         if source.lost() > 0 { Some(problem) } else { None }
     };
     assert_says(&eventually_some("a loss", loss).await, "partition 0 was truncated");

@@ -182,7 +182,7 @@ async fn a_slow_receive_says_what_would_let_it_use_the_index() {
         let source = connect(&url).source(QUEUE, Order::ByKey, Provision::Create).await.unwrap();
         fixture.sink.publish(outgoing("1")).await.unwrap();
         assert_eq!(bodies(&receive(&*source).await), ["1"]);
-        source.problem()
+        source.notice()
     };
 
     let problem = receive_for_problem().await.unwrap();

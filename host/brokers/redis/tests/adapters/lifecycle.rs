@@ -115,8 +115,10 @@ fn the_host_reports_a_server_that_has_lost_its_data_and_goes_on() {
     host.wait_until_done(RECOVERY_TIMEOUT, &acknowledged);
     assert_eq!(broker.server.run(&["TYPE", "shop:orders:dead"]), "stream");
     host.wait_until(TIMEOUT, "the loss in the status", || {
-        let problem = &host.status_of("subscriptions", "orders")["problem"];
-        problem.as_str().is_some_and(|text| text.contains("has disappeared"))
+        host.status_of("subscriptions", "orders")["notices"].to_string().contains("has disappeared")
+    });
+    host.wait_until(TIMEOUT, "readiness despite the loss", || {
+        env.command("status", &["--ready"]).code == 0
     });
     assert_eq!(host.log.with_message("messages lost").len(), 1);
     broker.stop_and_assert_empty(host);

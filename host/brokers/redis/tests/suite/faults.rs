@@ -42,7 +42,7 @@ async fn trimmed_entries_are_counted_unless_they_were_acknowledged(server: Serve
     deliveries.extend(receive_now(&*source).await);
     assert_eq!(Vec::from_iter(deliveries.iter().map(body)), ["next"]);
     assert_eq!((source.lost(), server.unfinished("orders")), (4, 1));
-    assert!(source.problem().unwrap().starts_with("4 entries of stream orders were deleted"));
+    assert!(source.notice().unwrap().starts_with("4 entries of stream orders were deleted"));
 }
 
 async fn deleted_entries_that_nobody_has_read_are_counted_once(server: Server) {
@@ -74,12 +74,12 @@ async fn a_replaced_stream_is_reported(server: Server) {
     let source = streams.open_source().await;
     server.add("orders", "text");
     receive_now(&*source).await;
-    assert_eq!(source.problem(), None);
+    assert_eq!(source.notice(), None);
 
     server.run_line("DEL orders");
     server.run_line("XGROUP CREATE orders work $ MKSTREAM");
     receive_now(&*source).await;
-    assert!(source.problem().unwrap().contains("has gone back from 1 added entries to 0"));
+    assert!(source.notice().unwrap().contains("has gone back from 1 added entries to 0"));
 }
 
 async fn a_lost_group_continues_at_its_bookmark(server: Server) {
@@ -102,12 +102,12 @@ async fn a_lost_group_continues_at_its_bookmark(server: Server) {
     assert_gets(&*source, &["pending"]).await;
 
     // It disappears after a restart, while the host is stopped.
-    assert_eq!(open().await.unwrap().source.problem(), None);
+    assert_eq!(open().await.unwrap().source.notice(), None);
     server.run_line("XGROUP DESTROY orders work");
     server.add("orders", "waiting");
     let source = open().await.unwrap().source;
     assert_gets(&*source, &["pending", "waiting"]).await;
-    assert!(source.problem().unwrap().contains("has disappeared"));
+    assert!(source.notice().unwrap().contains("has disappeared"));
 
     // A new stream has lower ids.
     server.run_line("DEL orders");
@@ -151,7 +151,7 @@ async fn without_create_a_lost_stream_stays_missing(server: Server) {
     assert!(matches!(received, Err(ReceiveError::Missing(..))), "{received:?}");
     let published = events.publish(outgoing("text")).await;
     assert!(matches!(published, Err(PublishError::Missing(..))), "{published:?}");
-    assert!(source.problem().unwrap().contains("has disappeared"));
+    assert!(source.notice().unwrap().contains("has disappeared"));
     assert_eq!(server.run_line("DBSIZE"), 0);
 }
 

@@ -84,6 +84,7 @@ pub struct FakeSource {
     /// How long before its delivery a message was published.
     pub backlog_time: Mutex<Duration>,
     pub problem: Mutex<Option<String>>,
+    pub notice: Mutex<Option<String>>,
     pub can_undo_count: Mutex<bool>,
     clock: Arc<dyn Clock>,
 }
@@ -110,6 +111,7 @@ impl FakeSource {
             unavailable_until: Mutex::default(),
             backlog_time: Mutex::default(),
             problem: Mutex::default(),
+            notice: Mutex::default(),
             can_undo_count: Mutex::default(),
             clock,
         })
@@ -316,6 +318,10 @@ impl Source for FakeSource {
         if self.can_undo_count() {
             *deliveries.get_mut(&leased[&*receipt.as_text()].0).unwrap() -= 1;
         }
+    }
+
+    fn notice(&self) -> Option<String> {
+        self.notice.lock().unwrap().clone()
     }
 
     fn problem(&self) -> Option<String> {

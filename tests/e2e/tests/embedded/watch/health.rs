@@ -47,6 +47,10 @@ fn a_subscription_whose_messages_have_died_is_failing_until_others_succeed() {
     env.publish_all("work", &[], &vec![done(); 8]);
     wait_for_count(&host, "work", "handled", 8);
     assert_health(&env, &host, true);
+    let status = env.command("status", &["--subscription", "work"]).ok().stdout;
+    for part in ["acme/work has 8 dead letters", "8 of the last 16 messages failed; last cause: "] {
+        assert!(status.contains(part), "{status}");
+    }
 }
 
 fn a_denial_is_a_problem_although_the_handler_acknowledges() {

@@ -52,7 +52,7 @@ fn tail_and_status_show_successes_and_failures() {
     assert_line(&status, &["work running ", "/s 0 0 16 1 0 2 1 acme/work"]);
     assert_line(&status, &["tenants.acme.limits.concurrency limits the concurrency of work to 16"]);
     assert_line(&status, &["acme/work", "Z 2 ", "boom"]);
-    assert_line(&status, &["dead 1 see `pumphouse dead-letters`"]);
+    assert_line(&status, &["error: acme/work has 1 dead letter; run `pumphouse dead-letters`"]);
     assert!(!host.metrics().has("pumphouse_unread_queue_messages"));
     let handler = host.status_of("handlers", "acme/work");
     let version = format!("work@{:.12} ", handler["digest"].as_str().unwrap());
@@ -147,7 +147,10 @@ fn messages_in_a_renamed_queue_are_reported() {
     let assert_reported = |host: Host| {
         let warning = host.wait_for_line("queue has messages but no subscription");
         assert_eq!((warning.field("queue"), warning.number("messages")), ("work", Some(3)));
-        assert_line(&env.command("status", &[]).ok().stdout, &["work 3 no subscription reads it"]);
+        assert_line(
+            &env.command("status", &[]).ok().stdout,
+            &["work has 3 messages, but no subscription reads this queue"],
+        );
         assert_eq!(
             host.metrics().sum("pumphouse_unread_queue_messages", &[("queue", "work")]),
             3.0

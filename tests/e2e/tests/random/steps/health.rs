@@ -1,13 +1,20 @@
 //! A step of the random test: most messages of the main subscription (orders) fail for a while, and
-//! then most succeed again. The health that the host reports must follow.
+//! then most succeed again. The health that each host reports must follow.
+
+use std::thread::sleep;
+use std::time::Duration;
 
 use rand::rngs::StdRng;
+use serde_json::json;
 
 use crate::brokers::Queue;
 use crate::common::{RECOVERY_TIMEOUT, happens_within, one_of};
 use crate::journal::Promise;
 use crate::protocol::{Failure, Until};
 use crate::run::Run;
+
+/// How long it takes until a host has read another's new report.
+const EXCHANGE_TIME: Duration = Duration::from_secs(3);
 
 pub(super) fn fail_and_recover(run: &Run<'_>, random: &mut StdRng) {
     // Holding the sender keeps other orders from arriving. The failing orders outnumber all earlier
@@ -24,15 +31,23 @@ pub(super) fn fail_and_recover(run: &Run<'_>, random: &mut StdRng) {
     expect_health(run, true, "a subscription stays unhealthy although most orders succeed");
 }
 
-/// Checks the reported health once the source is empty and all calls have ended. Waiting for the
-/// expected health instead would accept one that appears only for a moment.
+/// Checks the reported health once the source is empty and all calls have ended. A single host must
+/// be right then. Several may first need to read each other's reports. But waiting for the expected
+/// health would also accept one that appears only for a moment, so it must last.
 fn expect_health(run: &Run<'_>, is_healthy: bool, violation: &'static str) {
     run.wait_for_depth(Queue::Orders, 0);
-    let status = || run.machines[0].status_of("subscriptions", "orders");
-    let is_idle = happens_within(RECOVERY_TIMEOUT, || status()["in_flight"] == 0);
+    let statuses =
+        || Vec::from_iter(run.machines.iter().map(|it| it.status_of("subscriptions", "orders")));
+    let is_right = || statuses().iter().all(|it| it["healthy"] == is_healthy);
+    let mut holds =
+        happens_within(RECOVERY_TIMEOUT, || statuses().iter().all(|it| it["in_flight"] == 0));
 
-    let status = status();
-    if !is_idle || status["healthy"] != is_healthy {
-        run.report(Promise::Results, violation, status.to_string());
+    if run.machines.len() > 1 {
+        sleep(EXCHANGE_TIME);
+        holds &= happens_within(RECOVERY_TIMEOUT, is_right);
+        sleep(EXCHANGE_TIME);
+    }
+    if !(holds && is_right()) {
+        run.report(Promise::Results, violation, json!(statuses()).to_string());
     }
 }

@@ -96,10 +96,9 @@ pub(crate) const COMMANDS: &[Step] = &[
         .alone_if(|_| true),
 ];
 
-/// The first round of some runs. It runs only on the embedded broker, which has a single host. With
-/// several hosts, each would judge the subscription's health by only its share of the messages.
-pub(crate) const CHECK_HEALTH: Step =
-    Step::new("health", 0, health::fail_and_recover, &[]).only_if(|it| it.is_on("embedded"));
+/// The first round of some runs. Hosts know each other's messages only if they share a store.
+pub(crate) const CHECK_HEALTH: Step = Step::new("health", 0, health::fail_and_recover, &[])
+    .only_if(|it| (it.is_on("embedded") || it.is_on("pgmq")) && (it.hosts == 1 || it.shares_store));
 
 /// An early round of some runs. In a later one, the hosts could still be recovering from a fault.
 pub(crate) const RESTART_HOSTS: Step =
