@@ -12,6 +12,7 @@ use pumphouse_contract::ports::{Activity, BindingStatus, Condition, Subscription
 use crate::binding::Binding;
 use crate::context::Context;
 use crate::record::results::seconds;
+use crate::settings::Subscription;
 use crate::verdict::{self, STALLED_AFTER_SECONDS, Verdict};
 
 /// A pump counts as stalled if it makes no progress for as long as its handlers' deadlines, plus
@@ -95,39 +96,28 @@ fn binding_status(binding: &Binding) -> BindingStatus {
 
 fn judge(context: &Context) -> Judgement {
     let recorders = context.bindings.iter().map(|it| it.recorder()).chain([&context.unmatched]);
-    let own = Vec::from_iter(recorders.map(|recorder| recorder.results()));
+    let own = Vec::from_iter(recorders.clone().map(|recorder| recorder.results()));
     let others = context.carryover.other_results.lock();
     let now = seconds(context.subscription.clock.wall());
 
-    let (mut judgement, mut has_success) = (Judgement::default(), false);
-    for results in &own {
+    let (mut judgement, mut has_any_success) = (Judgement::default(), false);
+    for (recorder, results) in recorders.zip(&own) {
         let Results { handler, version, .. } = results;
         let same = others.iter().filter(|it| it.handler == *handler && it.version == *version);
         let hosts = Vec::from_iter(same.chain([results]));
+        let verdict = verdict::judge(&hosts, now);
+        if recorder.is_for_unmatched() {
+            judgement.add(verdict, context, |text| text.to_owned());
+            continue;
+        }
+        judgement.add(verdict, context, |text| context.subscription.about(handler, text));
 
-        let is_handler = **handler != *context.unmatched.name;
-        let about = |text: String| match is_handler {
-            true => context.subscription.about(handler, &text),
-            false => text,
-        };
-        match verdict::judge(&hosts, now) {
-            Verdict::Failing(text) => {
-                _ = judgement.problem.get_or_insert((Condition::Failing, about(text)))
-            }
-            Verdict::Stalled(text) => {
-                _ = judgement.problem.get_or_insert((Condition::Stalled, about(text)))
-            }
-            Verdict::SomeFail(text) => {
-                _ = judgement.notices.insert(format!("failures of {handler}"), about(text))
-            }
-            Verdict::Done => {}
-        }
-        if is_handler {
-            judgement.awaits_first_success |= verdict::has_only_failed(&hosts, now);
-            has_success |= hosts.iter().any(|it| !it.successes.is_empty());
-        }
+        let has_success = hosts.iter().any(|it| !it.successes.is_empty());
+        let has_messages = verdict::has_tried(&hosts, now) || recorder.activity.results.expects_messages(now);
+        judgement.awaits_first_success |= has_messages && !has_success;
+        has_any_success |= has_success;
     }
-    judgement.awaits_first_success |= !has_success && context.progress.in_flight() > 0;
+    judgement.awaits_first_success |= context.progress.in_flight() > 0 && !has_any_success;
 
     // Successes matter only next to failures, so the usual report stays small.
     if own.iter().chain(&*others).any(Results::has_unfinished) {
@@ -136,15 +126,34 @@ fn judge(context: &Context) -> Judgement {
     judgement
 }
 
+impl Judgement {
+    /// Keeps the first verdict of each kind. `about` adds the handler's name to a text.
+    fn add(&mut self, verdict: Verdict, context: &Context, about: impl Fn(&str) -> String) {
+        match verdict {
+            Verdict::Failing(text) => _ = self.problem.get_or_insert((Condition::Failing, about(&text))),
+            Verdict::Stalled(text) => _ = self.problem.get_or_insert((Condition::Stalled, about(&text))),
+            Verdict::SomeFail(text) => {
+                let Subscription { sinks, source, .. } = &*context.subscription;
+                let notice = match sinks.may_discard() && !source.routes_rejections() {
+                    true => "has failing messages, and discards those that are rejected",
+                    false => "has failing messages",
+                };
+                self.notices.entry(notice.to_owned()).or_insert_with(|| about(&text));
+            }
+            Verdict::Done => {}
+        }
+    }
+}
+
 /// What needs attention, although messages get done.
 fn other_notices(context: &Context) -> impl Iterator<Item = (String, String)> {
     let notices = [
-        ("batches", first_problem(context, Binding::batch_problem)),
-        ("count", missing_count(context)),
-        ("memory", context.limits.memory.problem()),
-        ("source", context.subscription.source.notice()),
+        ("has failing batches", first_problem(context, Binding::batch_problem)),
+        ("gets no delivery counts", missing_count(context)),
+        ("lacks memory", context.limits.memory.problem()),
+        ("has a problem at its broker", context.subscription.source.notice()),
     ];
-    notices.into_iter().filter_map(|(kind, text)| Some((kind.to_owned(), text?)))
+    notices.into_iter().filter_map(|(text, detail)| Some((text.to_owned(), detail?)))
 }
 
 /// The condition and the problem of a pump whose broker answers.

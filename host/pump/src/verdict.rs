@@ -70,11 +70,10 @@ pub(crate) fn judge(hosts: &[&Results], now: u64) -> Verdict {
     Verdict::Done
 }
 
-/// Whether messages have failed or waited in the last minute, and none has ever succeeded.
-pub(crate) fn has_only_failed(hosts: &[&Results], now: u64) -> bool {
+/// Whether messages have failed or waited in the last minute.
+pub(crate) fn has_tried(hosts: &[&Results], now: u64) -> bool {
     let last_try = |it: &&Results| last_failure(it).max(it.waits.map(|waits| waits.until));
-    let has_tried = hosts.iter().filter_map(last_try).any(|at| is_in_window(at, now));
-    has_tried && hosts.iter().all(|it| it.successes.is_empty())
+    hosts.iter().filter_map(last_try).any(|at| is_in_window(at, now))
 }
 
 /// Joins two series of waits. If the earlier one was over when the later began, only that remains.

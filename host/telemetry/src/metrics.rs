@@ -100,6 +100,11 @@ impl Metrics {
         self.sampler.lock().depths.insert((subscription.to_owned(), destination.label()), depth);
     }
 
+    /// Forgets the depths of a subscription's destinations, which a reload may have changed.
+    pub fn clear_depths(&self, subscription: &str) {
+        self.sampler.lock().depths.retain(|(name, _), _| name != subscription);
+    }
+
     /// Sets the statistics of a subscription's source. `buffered` messages have arrived, and wait
     /// for a handler. `early_redeliveries` counts the messages that the broker delivered again
     /// while a handler was still working on them. `lost` counts those that the broker deleted

@@ -29,7 +29,7 @@ pub(super) fn items(
     chart: Option<&TimelineChart>,
 ) -> impl Iterator<Item = Item> {
     let Subscription { name, handler, notices, .. } = subscription;
-    let notices = notices.iter().map(|it| warning("notice", name, "needs a look").detail(it));
+    let notices = notices.iter().map(|(text, detail)| warning("notice", name, text).detail(detail));
     let others =
         [growing_backlog(subscription, chart), concurrency(subscription), unfinished(subscription)];
 

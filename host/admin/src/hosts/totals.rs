@@ -60,15 +60,15 @@ fn subscription(
     // soon as any host reports it.
     let with_list = reports.iter().find(|it| is_all_handlers(&it.handler));
 
-    // Of several notices of one kind, keep this host's, which comes first.
-    let notices = BTreeMap::from_iter(reports.iter().rev().flat_map(|it| &it.notices));
+    // If several hosts have the same notice, keep the details of this host, which comes first.
+    let notices = reports.iter().rev().flat_map(|it| it.notices.clone()).collect();
 
     Some(Subscription {
         name: name.to_owned(),
         healthy: shown.healthy,
         condition: shown.condition.clone(),
         problem: shown.problem.clone(),
-        notices: notices.into_values().cloned().collect(),
+        notices,
         awaits_first_success: reports.iter().any(|it| it.awaits_first_success),
         warnings: Vec::new(),
         // Without rounding, 0.1 and 0.2 would add up to 0.30000000000000004.

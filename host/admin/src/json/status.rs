@@ -1,5 +1,7 @@
 //! The responses of `/readyz` and `/status`.
 
+use std::collections::BTreeMap;
+
 use pumphouse_contract::canary::CanaryCounts;
 use pumphouse_contract::ports::UnfinishedMessage;
 use serde::{Deserialize, Serialize};
@@ -65,11 +67,12 @@ pub struct Subscription {
     pub condition: String,
     /// Why its messages don't get done.
     pub problem: Option<String>,
-    /// What needs attention without making it unhealthy. Missing if there is nothing.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub notices: Vec<String>,
-    /// True if a handler's version has got messages, and none of them has succeeded yet. Otherwise
-    /// missing.
+    /// What needs attention without making it unhealthy. Maps a text such as `lacks memory` to the
+    /// details. Missing if there is nothing.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub notices: BTreeMap<String, String>,
+    /// True if a handler's version has got messages or is about to, and none has succeeded yet.
+    /// Otherwise missing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_first_success: bool,
     /// Risky and unverified settings of its queues, each with the remedy. Missing if there are none.

@@ -131,7 +131,7 @@ fn not_ready(readiness: Readiness, status: Status) -> Vec<NotReady> {
         if !subscription.healthy {
             add(&subscription.name, &subscription.condition, subscription.problem);
         } else if subscription.awaits_first_success {
-            let problem = "its handler's version has got messages, and none has succeeded yet";
+            let problem = "no message has succeeded with its handler's version yet";
             add(&subscription.name, "unproven", Some(problem.to_owned()));
         }
     }
@@ -412,7 +412,7 @@ mod tests {
                     ..subscription("deployed", true, "running", None)
                 },
                 Subscription {
-                    notices: vec!["a loss".into()],
+                    notices: [("lacks memory".into(), String::new())].into(),
                     ..subscription("trimmed", true, "running", None)
                 },
             ],

@@ -94,9 +94,10 @@ pub struct SubscriptionStatus {
     pub condition: Condition,
     /// Why its messages don't get done.
     pub problem: Option<String>,
-    /// What needs attention without making it unhealthy, by a label for each kind.
+    /// What needs attention without making it unhealthy. Maps a text such as `lacks memory` to the
+    /// details.
     pub notices: BTreeMap<String, String>,
-    /// Whether a handler's version has got messages, and none of them has succeeded yet.
+    /// Whether a handler's version has got messages or is about to, and none has succeeded yet.
     pub awaits_first_success: bool,
     /// What the other hosts need to judge its health. Empty while no host has unfinished messages.
     pub results: Vec<Results>,

@@ -438,7 +438,7 @@ impl Recorder {
         });
     }
 
-    fn is_for_unmatched(&self) -> bool {
+    pub(crate) fn is_for_unmatched(&self) -> bool {
         self.handler.is_none()
     }
 

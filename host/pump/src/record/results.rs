@@ -17,6 +17,8 @@ use crate::verdict::{
 /// How many failed messages are remembered by id, so that their retries count only once. For
 /// further messages, each failed retry counts.
 const MAX_IDS: usize = 1024;
+/// How long after the previous version's last message the next one is expected.
+const EXPECT_MESSAGES_SECONDS: u64 = 15;
 
 /// A call or a delivery that didn't get its message done.
 pub(crate) struct Unfinished<'a> {
@@ -48,6 +50,8 @@ pub(crate) struct RecentResults(Mutex<State>);
 #[derive(Debug, Default)]
 struct State {
     version: String,
+    /// When the previous version had its last result.
+    previous_result_at: Option<u64>,
     /// The seconds that have results, oldest first.
     seconds: VecDeque<Second>,
     /// The second in which each failed message is counted. A later result of the same message takes
@@ -81,8 +85,14 @@ impl RecentResults {
     pub(crate) fn set_version(&self, digest: &str) {
         let mut state = self.0.lock();
         if state.version != digest {
-            *state = State { version: digest.to_owned(), ..State::default() };
+            let previous_result_at = state.seconds.back().map(|it| it.at);
+            *state = State { version: digest.to_owned(), previous_result_at, ..State::default() };
         }
+    }
+
+    /// Whether the version probably gets messages soon, because the previous one just had some.
+    pub(crate) fn expects_messages(&self, now: u64) -> bool {
+        self.0.lock().previous_result_at.is_some_and(|at| now < at + EXPECT_MESSAGES_SECONDS)
     }
 
     pub(crate) fn clear(&self) {

@@ -305,7 +305,7 @@ async fn the_status_shows_batches_that_keep_failing_without_a_bad_message() {
         let setup = BatchHandler::new(answer).setup(Has::Nothing);
         let pump = setup.start();
         for round in 0..3 {
-            assert_eq!(pump.status().notices.get("batches"), None);
+            assert_eq!(pump.status().notices.get("has failing batches"), None);
             ids.split(' ').for_each(|id| {
                 let id = if id == "bad" { id.to_owned() } else { format!("{id}{round}") };
                 setup.source.forget_deliveries(&id);
@@ -314,7 +314,7 @@ async fn the_status_shows_batches_that_keep_failing_without_a_bad_message() {
             wait_until_empty(&setup).await;
         }
 
-        let problem = pump.status().notices.remove("batches").unwrap_or_default();
+        let problem = pump.status().notices.remove("has failing batches").unwrap_or_default();
         assert_eq!(problem.contains("3 batches in a row failed"), has_problem, "{problem}");
         assert_eq!(setup.events.count("CallAborted"), aborts);
         stop(&pump).await;

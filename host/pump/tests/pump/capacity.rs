@@ -437,7 +437,7 @@ async fn c_18_large_messages_are_received_only_while_they_fit_into_the_hosts_mem
 
     let pump = setup.start();
     sleep(Duration::from_millis(500)).await;
-    let problem = pump.status().notices.remove("memory").unwrap();
+    let problem = pump.status().notices.remove("lacks memory").unwrap();
     assert!(problem.contains("its part of the host's memory"), "{problem}");
 
     eventually("all are handled", || setup.source.left() == 0).await;

@@ -563,7 +563,9 @@ async fn a_new_version_is_not_excused_by_the_successes_of_the_old_one() {
 
     let broken = FakeHandler::new(|_, _| async { Err(Fault::new(FaultKind::Trap, "boom")) });
     *handler.0.lock().unwrap() = Arc::new(Fixed(broken));
-    assert!(!pump.status().awaits_first_success);
+    assert!(pump.status().awaits_first_success, "messages have just arrived");
+    sleep(Duration::from_secs(15)).await;
+    assert!(!pump.status().awaits_first_success, "they have stopped");
     publish(&setup, "first", 1, None).await;
     assert!(pump.status().awaits_first_success);
     publish(&setup, "next", 4, None).await;

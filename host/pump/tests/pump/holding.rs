@@ -95,7 +95,7 @@ async fn the_successes_between_holds_do_not_hide_a_message_that_keeps_asking_for
         let calls: Mutex<Vec<String>> = Mutex::default();
         let handler = FakeHandler::new(move |id, _| {
             let mut calls = calls.lock().unwrap();
-            let earlier = calls.iter().filter(|it| *it == id).count();
+            let earlier = calls.iter().filter(|it| **it == id).count();
             calls.push(id.to_owned());
             let is_refused = id.ends_with("00") && earlier < deferrals;
             async move {

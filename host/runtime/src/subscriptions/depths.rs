@@ -42,6 +42,7 @@ pub(crate) fn spawn(
     let Endpoints { sinks, native_queue, .. } = endpoints;
     let name = |sink: Option<&SinkConfig>| active.destination_name(&sink?.endpoint).cloned();
 
+    metrics.clear_depths(&subscription.name);
     for (destination, sink, name_in_index) in [
         (
             Some(Destination::DeadLetter),

@@ -51,6 +51,14 @@ fn a_subscription_whose_messages_have_died_is_failing_until_others_succeed() {
     for part in ["acme/work has 8 dead letters", "8 of the last 16 messages failed; last cause: "] {
         assert!(status.contains(part), "{status}");
     }
+
+    // Without the destination, its last depth must not keep an alert firing.
+    assert!(host.metrics().has("pumphouse_dead_letter_depth"));
+    env.configure(&work("dead_letter = \"discard\""));
+    host.wait_until(TIMEOUT, "no depth", || !host.metrics().has("pumphouse_dead_letter_depth"));
+    host.wait_until(TIMEOUT, "the warning", || {
+        env.command("status", &[]).stdout.contains("discards those that are rejected")
+    });
 }
 
 fn a_denial_is_a_problem_although_the_handler_acknowledges() {
