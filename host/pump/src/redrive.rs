@@ -289,7 +289,7 @@ async fn handle(
         }
         Decision::Ack => {
             let record = &attempt.record;
-            binding.recorder().confirmed(record.incoming, &decision, record.version.as_deref());
+            binding.recorder().confirmed(record.incoming, &decision, record.called_version());
             Ok(())
         }
         // Only an acknowledgement is a success (D-4).

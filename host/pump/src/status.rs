@@ -19,6 +19,9 @@ use crate::verdict::{self, STALLED_AFTER_SECONDS, Verdict};
 /// this time.
 const MAX_EXTRA_WAIT: Duration = Duration::from_mins(2);
 
+/// Before the first success, a message in progress for this long may be about to time out.
+const SLOW_CALL: Duration = Duration::from_secs(1);
+
 /// What the recent messages of all hosts say.
 #[derive(Default)]
 struct Judgement {
@@ -113,11 +116,13 @@ fn judge(context: &Context) -> Judgement {
         judgement.add(verdict, context, |text| context.subscription.about(handler, text));
 
         let has_success = hosts.iter().any(|it| !it.successes.is_empty());
-        let has_messages = verdict::has_tried(&hosts, now) || recorder.activity.results.expects_messages(now);
+        let has_messages =
+            verdict::has_tried(&hosts, now) || recorder.activity.results.expects_messages(now);
         judgement.awaits_first_success |= has_messages && !has_success;
         has_any_success |= has_success;
     }
-    judgement.awaits_first_success |= context.progress.in_flight() > 0 && !has_any_success;
+    let has_slow_call = context.progress.oldest(context.now()) >= Some(SLOW_CALL);
+    judgement.awaits_first_success |= has_slow_call && !has_any_success;
 
     // Successes matter only next to failures, so the usual report stays small.
     if own.iter().chain(&*others).any(Results::has_unfinished) {
@@ -130,8 +135,12 @@ impl Judgement {
     /// Keeps the first verdict of each kind. `about` adds the handler's name to a text.
     fn add(&mut self, verdict: Verdict, context: &Context, about: impl Fn(&str) -> String) {
         match verdict {
-            Verdict::Failing(text) => _ = self.problem.get_or_insert((Condition::Failing, about(&text))),
-            Verdict::Stalled(text) => _ = self.problem.get_or_insert((Condition::Stalled, about(&text))),
+            Verdict::Failing(text) => {
+                _ = self.problem.get_or_insert((Condition::Failing, about(&text)))
+            }
+            Verdict::Stalled(text) => {
+                _ = self.problem.get_or_insert((Condition::Stalled, about(&text)))
+            }
             Verdict::SomeFail(text) => {
                 let Subscription { sinks, source, .. } = &*context.subscription;
                 let notice = match sinks.may_discard() && !source.routes_rejections() {

@@ -70,10 +70,12 @@ pub(crate) fn judge(hosts: &[&Results], now: u64) -> Verdict {
     Verdict::Done
 }
 
-/// Whether messages have failed or waited in the last minute.
+/// Whether several messages have failed, or one has failed or waited in the last minute. A single
+/// bad message must not keep a quiet subscription unready for longer.
 pub(crate) fn has_tried(hosts: &[&Results], now: u64) -> bool {
     let last_try = |it: &&Results| last_failure(it).max(it.waits.map(|waits| waits.until));
-    hosts.iter().filter_map(last_try).any(|at| is_in_window(at, now))
+    count_recent(hosts, now).1 > 1
+        || hosts.iter().filter_map(last_try).any(|at| is_in_window(at, now))
 }
 
 /// Joins two series of waits. If the earlier one was over when the later began, only that remains.

@@ -52,6 +52,8 @@ pub struct Configuration {
     /// Whether an ordered source withholds a message after its lease expired. Cases about expired
     /// leases then send a message without an ordering key.
     pub withholds_expired: bool,
+    /// Whether a deferred message also blocks the other ordering keys in its part of the source.
+    pub keys_share_queues: bool,
     /// Whether a destination reports the number of its messages.
     pub reports_depth: bool,
     /// Whether a destination reports the age of its oldest message.
@@ -82,6 +84,7 @@ impl Configuration {
             min_lease: Duration::from_secs(2),
             min_stall: Duration::from_secs(2),
             withholds_expired: false,
+            keys_share_queues: false,
             reports_depth: false,
             reports_age: false,
         }

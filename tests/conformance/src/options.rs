@@ -11,6 +11,7 @@ use pumphouse_contract::{Backoff, Jitter, LeaseBudget, OnFault};
 use pumphouse_pump::SharedLimit;
 
 use crate::backend::Role;
+use crate::configuration::Dispatch;
 use crate::fixture::Queues;
 use crate::recorder::{Calls, Script};
 use crate::shared::Guest;
@@ -100,6 +101,8 @@ pub(crate) struct HostOptions {
     pub(crate) neighbour: Option<Role>,
     /// Limits on concurrent calls that this host shares with other hosts.
     pub(crate) limits: Vec<Arc<SharedLimit>>,
+    /// Replaces the trial's choice between sequential and concurrent calls.
+    pub(crate) dispatch: Option<Dispatch>,
     pub(crate) is_paused: bool,
     pub(crate) guest: Guest,
     /// If set, the test handler gets its commands from this function instead of the messages'
@@ -131,6 +134,7 @@ impl Default for HostOptions {
             binding_states: None,
             neighbour: None,
             limits: Vec::new(),
+            dispatch: None,
             is_paused: false,
             guest: Guest::Scripted,
             script: None,
@@ -167,7 +171,10 @@ impl HostOptions {
             format!("[subscriptions.{name}]"),
             backend.source_keys(&queues.names, self.reads),
             self.handler_key(&name),
-            format!("concurrency = {}", queues.fixture.dispatch().concurrency() * batch_size),
+            format!(
+                "concurrency = {}",
+                self.dispatch.unwrap_or(queues.fixture.dispatch()).concurrency() * batch_size
+            ),
             format!("paused = {}", self.is_paused),
             format!("reads_dead_letters = {}", self.reads != Role::Source),
         ];

@@ -144,18 +144,18 @@ function Item({ item }) {
 }
 
 /** A link or a button if the page can do the next step, and otherwise a command. */
-function Action({ item: { kind, subscription, handler, group, command: words } }) {
+function Action({ item: { kind, subscription: name, handler, group, command: words } }) {
   const link = (href, label) => html`<a class="button small" href=${href}>${label}</a>`;
 
   if (kind === "paused") {
-    return html`<${PauseButton} subscription=${{ name: subscription, condition: kind }} />`;
+    return html`<${PauseButton} subscription=${{ name, condition: kind }} />`;
   }
   if (kind === "dead-letters") {
     return link(group ? links.list({ group }) : links.groups({ handler }), "Show dead letters");
   }
   if (words.length > 0) return html`<${Command} text=${commandOf(words)} />`;
   if (handler) return link(links.handler(handler), "Show handler");
-  return html`<${Command} text=${command("status", { subscription })} />`;
+  return html`<${Command} text=${command("status", { subscription: name })} />`;
 }
 
 /**

@@ -314,6 +314,9 @@ impl BatchTask {
         let Executed { mut report, took, ending } = executed;
         let mut failed_batch = None;
         if let Some(fault) = fault {
+            if matches!(ending, Ending::Aborted) {
+                self.caller.recorder.observer.record(Event::CallAborted);
+            }
             failed_batch = self.report_failure(&fault, size, &first, role, &*version);
             let detail = format!("its batch failed, so it runs alone: {}", fault.detail);
             report.result = Err(Fault::new(fault.kind, detail));

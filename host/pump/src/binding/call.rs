@@ -367,9 +367,6 @@ impl Caller {
         } else {
             Ending::Finished { has_committed: false }
         };
-        if matches!(ending, Ending::Aborted) {
-            self.recorder.observer.record(Event::CallAborted);
-        }
         if report.has_write_after_commit && !self.committer.repeats_writes() {
             undone_commit::prevent_repeat(&mut report, &mut ending, is_canary);
         }

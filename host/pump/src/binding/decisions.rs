@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use pumphouse_contract::decide::COMMITTED_ERROR_PREFIX;
 use pumphouse_contract::hold::should_retry_after_hold;
-use pumphouse_contract::ports::Interruption;
+use pumphouse_contract::ports::{Event, Interruption};
 use pumphouse_contract::{
     CallReport, Decision, Fault, FaultKind, Reason, RejectionCause, TextError, decide,
 };
@@ -93,6 +93,7 @@ impl Binding {
     /// shortage doesn't use up one of the message's deliveries. The next call waits until there is
     /// room for it. A call that may have committed isn't repeated.
     pub(super) fn decide_aborted(&self, call: TimedReport, attempt: &mut Attempt<'_>) -> TryResult {
+        self.recorder.observer.record(Event::CallAborted);
         let may_have_committed =
             attempt.record.has_committed || self.caller.committer.has_manual_transactions();
         if may_have_committed || attempt.aborts >= MAX_ABORTS {

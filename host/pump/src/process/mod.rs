@@ -196,7 +196,7 @@ impl Processor<'_> {
         let is_removed =
             self.settle(action, Some(binding.recorder()), record.span.context(), waiter).await;
         if is_removed {
-            binding.recorder().confirmed(&self.incoming, &decision, record.version.as_deref());
+            binding.recorder().confirmed(&self.incoming, &decision, record.called_version());
         }
         is_removed
     }
@@ -450,7 +450,7 @@ impl Processor<'_> {
         if is_removed {
             schedule.forget();
             if let Some((binding, decision, called)) = last {
-                binding.recorder().confirmed(&self.incoming, &decision, called.as_deref());
+                binding.recorder().confirmed(&self.incoming, &decision, called.as_ref());
             }
         }
         is_removed
@@ -490,7 +490,7 @@ impl Processor<'_> {
                 }
                 _ => schedule.set(binding, action.into()),
             }
-            let called = record.version.clone();
+            let called = record.called_version().cloned();
             waiter.slot.end_call();
 
             if schedule.action() == Action::Remove {
@@ -501,7 +501,7 @@ impl Processor<'_> {
                 break;
             }
             if action == Action::Remove {
-                binding.recorder().confirmed(&self.incoming, &decision, called.as_deref());
+                binding.recorder().confirmed(&self.incoming, &decision, called.as_ref());
             }
         }
         None

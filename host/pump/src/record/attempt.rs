@@ -83,6 +83,11 @@ impl<'a> AttemptRecord<'a> {
         })
     }
 
+    /// The version whose call has led to the decision. `None` if there was no call.
+    pub(crate) fn called_version(&self) -> Option<&Arc<dyn Version>> {
+        self.call.as_ref().and(self.version.as_ref())
+    }
+
     /// The fields of log lines about the attempt.
     pub(crate) fn log_span(&self) -> Span {
         self.incoming.log_span(self.span.context())

@@ -47,6 +47,9 @@ use self::subscription::SubscriptionRecorder;
 use crate::incoming::Incoming;
 use crate::settings::{BindingSettings, Subscription};
 
+/// A handler that defers a new message for longer schedules it, and doesn't wait out an outage.
+const MAX_OUTAGE_DELAY: Duration = Duration::from_mins(15);
+
 /// Records the attempts of one binding. A pump has one more, for messages that match no binding.
 pub(crate) struct Recorder {
     /// The handler's full name, or `TENANT/*` for unmatched messages.
@@ -176,15 +179,22 @@ impl Recorder {
         &self,
         incoming: &Incoming<'_>,
         decision: &Decision,
-        called: Option<&dyn Version>,
+        called: Option<&Arc<dyn Version>>,
     ) {
         self.activity.record_done(decision);
         if *decision != Decision::Ack || self.is_for_unmatched() {
             return;
         }
-        // The first test spares most messages a look at the current version.
-        let results = &self.activity.results;
-        if called.is_none_or(|it| results.is_of_version(it.digest())) || self.is_current(called) {
+        let is_success = match called {
+            // The first test spares most messages a look at the current version.
+            Some(it) => {
+                self.activity.results.is_of_version(it.digest()) || self.is_current(Some(&**it))
+            }
+            // A skipped duplicate doesn't show that the handler works. But a skipped retry is the
+            // end of a message that may have counted as failed.
+            None => !incoming.may_be_first_delivery(),
+        };
+        if is_success {
             self.record_success(incoming);
         }
     }
@@ -341,6 +351,11 @@ impl Recorder {
         let result = record.call.as_ref().map(|call| &call.report.result);
         let (kind, cause) = match (decision, result) {
             (Decision::Ack, _) => return,
+            (Decision::Release { .. }, Some(Ok(Outcome::Defer(Some(delay)))))
+                if *delay > MAX_OUTAGE_DELAY && record.incoming.may_be_first_delivery() =>
+            {
+                return;
+            }
             (_, Some(Err(Fault { kind, detail, .. }))) => {
                 (Failed, format!("handler failed ({kind}): {detail}"))
             }

@@ -130,8 +130,7 @@ impl RecentResults {
         state.forget_expired(at);
 
         let delay = match kind {
-            // Many handlers schedule a message like that. It counts as waiting only if it is
-            // deferred again.
+            // One delay may be intended. It becomes a stall if the handler keeps deferring.
             UnfinishedKind::Delayed if is_first_delivery => 0,
             _ => retry_in.unwrap_or_default().as_secs().min(u32::MAX.into()),
         };

@@ -91,7 +91,8 @@ async fn a_hold_continues_and_its_messages_move_to_the_new_pump() {
     timeout(Duration::from_mins(1), old.wait_until_finished()).await.unwrap();
     setup.source.publish("later", None);
     sleep(Duration::from_mins(3)).await;
-    assert_eq!((new.status().condition, fixed.calls().len()), (Condition::Held, 0));
+    assert!(new.status().problem.unwrap().contains("asked for a hold"));
+    assert_eq!(fixed.calls().len(), 0);
 
     eventually("both handled", || setup.source.left() == 0).await;
     assert_eq!((setup.handler.calls().len(), fixed.calls().len()), (1, 2));

@@ -38,15 +38,17 @@ fn assert_notice(pump: &Pump, text: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_idle_subscription_and_a_single_long_deferral_are_healthy() {
+async fn an_idle_subscription_and_scheduled_messages_are_healthy() {
     let setup = with_handler(always(Outcome::Defer(Some(Duration::from_hours(2)))));
     let pump = setup.start();
     sleep(Duration::from_hours(1)).await;
     assert!(pump.status().is_healthy());
 
-    setup.source.publish("later", None);
-    sleep(Duration::from_hours(1)).await;
-    assert!(pump.status().is_healthy());
+    for round in 0..20 {
+        publish(&setup, &format!("later {round}"), 1, None).await;
+        assert_stays(&pump, true, 10).await;
+    }
+    assert!(!pump.status().awaits_first_success);
 }
 
 #[tokio::test(start_paused = true)]
@@ -570,6 +572,29 @@ async fn a_new_version_is_not_excused_by_the_successes_of_the_old_one() {
     assert!(pump.status().awaits_first_success);
     publish(&setup, "next", 4, None).await;
     assert_problem(&pump, Condition::Failing, "5 of the last 5 messages failed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_version_that_has_only_rejected_stays_unproven_unless_it_was_a_single_message() {
+    for count in [1, 2] {
+        let (setup, _) = with_service(1);
+        let pump = setup.start();
+        publish(&setup, "bad", count, None).await;
+        sleep(Duration::from_mins(5)).await;
+        assert_eq!(pump.status().awaits_first_success, count > 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn skipped_duplicates_do_not_hide_a_failing_handler() {
+    let setup = with_service(1).0.with_deduplication();
+    let pump = setup.start();
+    for _ in 0..20 {
+        setup.source.forget_deliveries("good 0000");
+        publish(&setup, "good", 1, None).await;
+    }
+    publish(&setup, "bad", 5, None).await;
+    assert_problem(&pump, Condition::Failing, "5 of the last 6 messages failed");
 }
 
 #[tokio::test(start_paused = true)]

@@ -12,10 +12,11 @@ use http_body_util::BodyExt;
 use hyper::body::{Body, Frame, Incoming};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
-use tokio::time::timeout;
+use tokio::time::{Interval, interval, timeout};
 
 use super::forwarder::Closed;
-use super::message::{MessageBuffer, edit_message};
+use super::limits::FlowControl;
+use super::message::{MessageBuffer, edit_message, frame};
 use super::protocol::{Edit, Grpc};
 use crate::proxy::InFlight;
 
@@ -24,6 +25,9 @@ const MAX_MESSAGE_SIZE: usize = 64 * 1024 * 1024;
 
 /// How long a half-closed stream may take to end.
 pub(super) const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How often a stream that withholds messages checks whether it has room.
+const FLOW_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A frame, or an error that ends the body early.
 type FrameResult = Result<Frame<Bytes>, Box<dyn Error + Send + Sync>>;
@@ -123,6 +127,9 @@ pub(super) struct ResponseBody {
     inner: Option<Incoming>,
     buffer: MessageBuffer,
     edit: Option<(Arc<Edit>, Bytes)>,
+    flow: Option<(FlowControl, Interval)>,
+    /// The server's last frame, if withheld messages must go before it.
+    trailers: Option<Frame<Bytes>>,
     is_stream: bool,
     guard: Option<ResponseGuard>,
     _in_flight: Option<InFlight<Grpc>>,
@@ -142,6 +149,11 @@ impl ResponseBody {
         self
     }
 
+    pub(super) fn with_flow_control(mut self, flow: Option<FlowControl>) -> Self {
+        self.flow = flow.map(|flow| (flow, interval(FLOW_INTERVAL)));
+        self
+    }
+
     pub(super) fn in_flight(mut self, in_flight: InFlight<Grpc>) -> Self {
         self._in_flight = Some(in_flight);
         self
@@ -149,13 +161,42 @@ impl ResponseBody {
 
     /// Edits data from the server. Returns the part that can be forwarded now.
     fn edit_data(&mut self, data: Bytes) -> Bytes {
-        let Some((edit, request)) = &self.edit else { return data };
+        if self.edit.is_none() && self.flow.is_none() {
+            return data;
+        }
         self.buffer.push(&data);
         let mut out = Vec::new();
-        while let Some(framed) = self.buffer.take() {
-            out.extend_from_slice(&edit_message(framed, |message| edit(request, message)));
+        while let Some(mut framed) = self.buffer.take() {
+            if let Some((edit, request)) = &self.edit {
+                framed = edit_message(framed, |message| edit(request, message));
+            }
+            if let Some((flow, _)) = &mut self.flow {
+                framed = edit_message(framed, |message| flow.pass(&message));
+            }
+            out.extend_from_slice(&framed);
         }
         out.into()
+    }
+
+    /// Waits until flow control lets withheld messages pass.
+    fn poll_withheld(&mut self, context: &mut Context<'_>) -> Poll<Bytes> {
+        let Some((flow, ticks)) = &mut self.flow else { return Poll::Pending };
+        while flow.is_withholding() {
+            let messages = flow.pass(&[]);
+            if !messages.is_empty() {
+                return Poll::Ready(frame(&messages));
+            }
+            ready!(ticks.poll_tick(context));
+        }
+        Poll::Pending
+    }
+
+    fn before_trailers(&mut self, trailers: Frame<Bytes>) -> Frame<Bytes> {
+        let Some((flow, _)) = self.flow.as_mut().filter(|(flow, _)| flow.is_withholding()) else {
+            return trailers;
+        };
+        self.trailers = Some(trailers);
+        Frame::data(frame(&flow.finish()))
     }
 }
 
@@ -184,17 +225,27 @@ impl Body for ResponseBody {
     type Error = hyper::Error;
 
     fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> PollFrame<hyper::Error> {
+        if let Some(trailers) = self.trailers.take() {
+            return Poll::Ready(Some(Ok(trailers)));
+        }
+        if let Poll::Ready(data) = self.poll_withheld(context) {
+            return Poll::Ready(Some(Ok(Frame::data(data))));
+        }
+
         let Some(inner) = &mut self.inner else { return Poll::Ready(None) };
         match ready!(Pin::new(inner).poll_frame(context)) {
             Some(Ok(frame)) => Poll::Ready(Some(Ok(match frame.into_data() {
                 Ok(data) => Frame::data(self.edit_data(data)),
-                Err(trailers) => trailers,
+                Err(trailers) => self.before_trailers(trailers),
             }))),
             end => Poll::Ready(end),
         }
     }
 
     fn is_end_stream(&self) -> bool {
-        self.inner.as_ref().is_none_or(Body::is_end_stream)
+        let is_withholding = self.flow.as_ref().is_some_and(|(flow, _)| flow.is_withholding());
+        !is_withholding
+            && self.trailers.is_none()
+            && self.inner.as_ref().is_none_or(Body::is_end_stream)
     }
 }

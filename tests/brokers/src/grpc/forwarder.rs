@@ -19,6 +19,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::body::{DRAIN_TIMEOUT, RequestBody, RequestStart, ResponseBody, drain_stream};
+use super::limits::{FlowControl, Leases, MAX_STREAMS_PER_CONNECTION};
 use super::protocol::{Edit, Fault, Grpc};
 use crate::proxy::{Action, Connection, Serve, Traffic};
 
@@ -41,6 +42,8 @@ pub(super) struct Forwarder {
     /// The server's address, `HOST:PORT`.
     upstream: String,
     traffic: Arc<Traffic<Grpc>>,
+    /// `None` if streams have no flow control.
+    leases: Option<Arc<Leases>>,
 }
 
 impl Serve for Forwarder {
@@ -61,6 +64,7 @@ impl Serve for Forwarder {
         let Ok((server, to_server)) = client.handshake(TokioIo::new(stream)).await else { return };
         let service = service_fn(|call| self.clone().handle(server.clone(), call));
         let to_client = hyper::server::conn::http2::Builder::new(TokioExecutor::new())
+            .max_concurrent_streams(MAX_STREAMS_PER_CONNECTION)
             .serve_connection(TokioIo::new(connection), service);
         // Either side ends when its connection closes, possibly with an error. The other is then
         // dropped too.
@@ -72,9 +76,9 @@ impl Serve for Forwarder {
 }
 
 impl Forwarder {
-    pub(super) fn new(upstream: &str, traffic: Arc<Traffic<Grpc>>) -> Self {
+    pub(super) fn new(upstream: &str, traffic: Arc<Traffic<Grpc>>, has_flow_control: bool) -> Self {
         let upstream = upstream.trim_start_matches("http://").trim_end_matches('/');
-        Self { upstream: upstream.to_owned(), traffic }
+        Self { upstream: upstream.to_owned(), traffic, leases: has_flow_control.then(Arc::default) }
     }
 
     /// Handles one call. This future is dropped at any point if the client cancels the call or its
@@ -85,8 +89,7 @@ impl Forwarder {
         call: Request<Incoming>,
     ) -> Result<ProxyResponse, Closed> {
         let (parts, body) = call.into_parts();
-        let path = parts.uri.path();
-        let method = path.rsplit('/').next().unwrap_or(path).to_owned();
+        let method = method_of(&parts).to_owned();
         let is_stream = method.starts_with(STREAMING);
         let start = RequestStart::read(body, is_stream).await?;
         let (in_flight, action) = self.traffic.begin(method, &start.message);
@@ -135,10 +138,19 @@ impl Forwarder {
         *request.uri_mut() = uri;
         *request.headers_mut() = forwarded_headers(&parts.headers);
         let mut response = send(server, request, is_stream).await?;
+        if let Some(leases) = &self.leases {
+            leases.update(method_of(parts), &message);
+        }
+        let leases = if is_stream { self.leases.clone() } else { None };
+        let flow = leases.map(|leases| FlowControl::new(leases, &message));
         if edit.is_some() {
             response.headers_mut().remove(CONTENT_LENGTH);
         }
-        Ok(response.map(|body| ResponseBody::new(body, guard, is_stream).with_edit(edit, message)))
+        Ok(response.map(|body| {
+            ResponseBody::new(body, guard, is_stream)
+                .with_edit(edit, message)
+                .with_flow_control(flow)
+        }))
     }
 }
 
@@ -169,6 +181,10 @@ async fn send(
         }
     });
     head.await.map_err(|_| Closed)?.map_err(|_| Closed)
+}
+
+fn method_of(parts: &Parts) -> &str {
+    parts.uri.path().rsplit('/').next().unwrap_or_default()
 }
 
 /// Returns the headers to send to the server. Removes `Host`, which names the proxy. Also removes

@@ -43,11 +43,14 @@ pub(super) fn edit_message(framed: Bytes, change: impl FnOnce(Vec<u8>) -> Vec<u8
     let (Some(0), Some(message)) = (framed.first(), framed.get(PREFIX_SIZE..)) else {
         return framed;
     };
-    let message = change(message.to_vec());
-    let Ok(length) = u32::try_from(message.len()) else { return framed };
+    frame(&change(message.to_vec()))
+}
+
+/// Adds the prefix to a message.
+pub(super) fn frame(message: &[u8]) -> Bytes {
     let mut out = BytesMut::with_capacity(PREFIX_SIZE + message.len());
     out.put_u8(0);
-    out.put_u32(length);
-    out.put_slice(&message);
+    out.put_u32(message.len() as u32);
+    out.put_slice(message);
     out.freeze()
 }

@@ -30,7 +30,9 @@
 mod body;
 pub mod code;
 mod forwarder;
+mod limits;
 mod message;
+mod protobuf;
 mod protocol;
 
 use crate::Error;
@@ -48,9 +50,23 @@ impl GrpcProxy {
     /// # Errors
     /// No port is free.
     pub async fn start(upstream: &str) -> Result<Self, Error> {
+        Self::listen(upstream, false).await
+    }
+
+    /// Like [`Self::start`], but streams keep to their limits on outstanding messages, as Google's
+    /// do.
+    ///
+    /// # Errors
+    /// No port is free.
+    pub async fn start_with_flow_control(upstream: &str) -> Result<Self, Error> {
+        Self::listen(upstream, true).await
+    }
+
+    async fn listen(upstream: &str, has_flow_control: bool) -> Result<Self, Error> {
         let mut network = Network::default();
         let traffic = Traffic::new();
-        let address = network.listen(|_| Forwarder::new(upstream, traffic.clone())).await?;
+        let address =
+            network.listen(|_| Forwarder::new(upstream, traffic.clone(), has_flow_control)).await?;
         Ok(Self { network, address, traffic })
     }
 

@@ -16,6 +16,7 @@ use super::{
 };
 use crate::allocations;
 use crate::backend::Role;
+use crate::configuration::Dispatch;
 use crate::fixture::{Fixture, Queues, ensure_eq};
 use crate::host::{Host, HostOptions};
 
@@ -146,8 +147,10 @@ fn difference(before: &BTreeMap<String, u64>, after: &BTreeMap<String, u64>) -> 
 
 async fn calls(fixture: Fixture) -> Result<Verdict> {
     let queues = fixture.create_queues().await?;
-    let options =
-        HostOptions { budget: 2, dead_letter: Some(Role::DeadLetter), ..HostOptions::default() };
+    // With sequential calls, one deferred message would fill a Pub/Sub stream, and the host would
+    // pull meanwhile. The table shows the usual cost.
+    let dispatch = Some(Dispatch::Concurrent);
+    let options = HostOptions { budget: 2, dispatch, ..HostOptions::default() };
     let host = queues.start_host(options).await?;
     let Some(operations) = fixture.backend().operations() else {
         queues.send("m", ack()).await?;

@@ -10,7 +10,8 @@ use tokio::time::sleep;
 use tracing::Level;
 
 use super::{
-    Case, Holds, Verdict, ack, case, defer, defer_ms, defer_then_ack, metadata, reject, steps,
+    Case, Holds, NotApplicable, Verdict, ack, case, defer, defer_ms, defer_then_ack, metadata,
+    reject, steps,
 };
 use crate::backend::Role;
 use crate::fixture::{Fixture, both, ensure_eq, wait_until};
@@ -25,6 +26,13 @@ pub(super) const CASES: &[Case] = &[
     ),
     case!("S-2", "jitter", jitter, "full jitter chooses a random delay up to the backoff"),
     case!("S-2", "handler delay", handler_delay, "a delay from the handler replaces the backoff"),
+    case!(
+        "S-2",
+        "many delays",
+        many_delays,
+        "messages that wait for their delays don't stop the others",
+        unless = "a deferred message blocks one of the topic's queues"
+    ),
     case!(
         "S-2",
         "too long",
@@ -87,6 +95,27 @@ async fn backoff(fixture: Fixture) -> Result<Verdict> {
     host.stop().await?;
     check_delays(&host, "m", &[second, second * 2])?;
     Ok(Holds)
+}
+
+/// Pub/Sub counts a deferred message against a stream's limit, and RabbitMQ against a consumer's.
+/// So this defers more messages than a host handles concurrently.
+async fn many_delays(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let host = queues.start_host(HostOptions::default()).await?;
+    let keys_share_queues = fixture.configuration().keys_share_queues;
+    let deferred = if keys_share_queues { 1 } else { 10 };
+    let tags = Vec::from_iter((0..deferred).map(|number| format!("m{number}")));
+    for tag in &tags {
+        queues.send_keyed(tag, tag, defer_ms(500_000)).await?;
+    }
+    for tag in &tags {
+        host.wait_for_calls(tag, 1).await?;
+    }
+
+    queues.send_keyed(&format!("m{deferred}"), "now", ack()).await?;
+    host.wait_for_ack("now").await?;
+    host.stop().await?;
+    Ok(if keys_share_queues { NotApplicable } else { Holds })
 }
 
 async fn jitter(fixture: Fixture) -> Result<Verdict> {

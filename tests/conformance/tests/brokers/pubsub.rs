@@ -2,8 +2,9 @@
 //! without ordering keys. A *trial* is one run of a test case.
 //!
 //! Each queue is a topic and a subscription with the same name. Hosts reach the emulator through
-//! the trial's own proxy, which counts their calls and simulates failures. The case itself reads
-//! queues without the proxy, and sends messages as another program would.
+//! the trial's own proxy, which counts their calls, simulates failures, and applies Google's flow
+//! control. The case itself reads queues without the proxy, and sends messages as another program
+//! would.
 //!
 //! Pub/Sub counts deliveries only if a subscription has a dead-letter policy, so every queue has
 //! one by default. Its limit (the *native* limit) is higher than any case needs, unless the case
@@ -124,7 +125,7 @@ impl Pubsub {
         Ok(Box::new(Self {
             is_stream: [STREAM, STREAM_ORDERED].contains(&configuration),
             is_ordered: [PULL_ORDERED, STREAM_ORDERED].contains(&configuration),
-            proxy: GrpcProxy::start(&endpoint).await?,
+            proxy: GrpcProxy::start_with_flow_control(&endpoint).await?,
             client: pumphouse_pubsub::Pubsub::connect(settings, Arc::new(SystemClock::new()))
                 .await?,
             endpoint,

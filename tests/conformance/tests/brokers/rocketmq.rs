@@ -59,8 +59,12 @@ const NORMAL: Configuration = Configuration {
     reports_first_receive_late: true,
     ..Configuration::new("RocketMQ normal")
 };
-const FIFO: Configuration =
-    Configuration { name: "RocketMQ FIFO", delays_messages: false, ..NORMAL };
+const FIFO: Configuration = Configuration {
+    name: "RocketMQ FIFO",
+    delays_messages: false,
+    keys_share_queues: true,
+    ..NORMAL
+};
 
 pub(crate) const CONFIGURATIONS: &[Configuration] = &[NORMAL, FIFO];
 
