@@ -114,7 +114,7 @@ pub(crate) async fn status(
         attention: None,
     };
     if attention {
-        status.attention = Some(find_attention(&ports, &status).await);
+        status.attention = Some(find_attention(ports, &status).await);
     }
     Ok(json_response(StatusCode::OK, status))
 }

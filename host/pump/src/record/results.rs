@@ -152,11 +152,12 @@ impl RecentResults {
                     state.held.insert(id);
                 }
             }
-            // Don't let these replace the cause of real failures.
-            UnfinishedKind::Delayed | UnfinishedKind::Released if !state.failed_at.is_empty() => {
-                return;
+            // Don't let these replace the cause of a failure or a hold.
+            UnfinishedKind::Delayed | UnfinishedKind::Released => {
+                if !state.failed_at.is_empty() || state.holds.is_some() {
+                    return;
+                }
             }
-            UnfinishedKind::Delayed | UnfinishedKind::Released => {}
         }
         state.cause = message.cause;
     }
