@@ -9,7 +9,6 @@ import {
   DESKTOP,
   expectAccessible,
   goTo,
-  heading,
   link,
   PHONE,
   region,
@@ -55,7 +54,9 @@ test("the views in the documentation", async ({ page, store, startHost }) => {
   await waitFor("billing has recovered", async () => (await host.subscription("billing")).healthy);
 
   await signIn(page, host, await host.createToken("acme/laptop", "operate"));
-  await expect(heading(page)).toHaveText("3 things need attention");
+  // For a minute after the rejections, the list also has their share of the messages.
+  const items = region(page, "Needs attention").getByRole("listitem").filter({ hasNotText: "has failing messages" });
+  await expect(items).toHaveText([/billing has 42 dead letters/, /orders has 4 dead letters/, /shipping is paused/]);
   await expect(page.getByRole("list", { name: "Deployments" })).toContainText("acme/billing");
   const chart = region(page, "Last hour").getByRole("img");
   await expect(chart).toHaveAccessibleName(/\d\d,\d{3} handled.* 46 rejected, 1 deployment/);
