@@ -15,6 +15,7 @@ use aws_sdk_sqs::config::interceptors::AfterDeserializationInterceptorContextRef
 use aws_sdk_sqs::config::{ConfigBag, Intercept, RuntimeComponents};
 use aws_sdk_sqs::error::BoxError;
 use pumphouse_broker_common::environment::{WatchedFiles, variable};
+use pumphouse_contract::with_causes;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
@@ -122,7 +123,7 @@ impl RotatingCredentials {
 
         // Keep the chain only if it succeeds. A chain explains what is wrong only in its first
         // error, so each attempt after a failure needs a new chain.
-        let credentials = chain.provide_credentials().await?;
+        let credentials = chain.provide_credentials().await.map_err(add_advice)?;
         state.chain = Some(chain);
         trim(&credentials)
     }
@@ -141,6 +142,13 @@ impl fmt::Debug for RotatingCredentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RotatingCredentials").finish_non_exhaustive()
     }
+}
+
+/// The SDK says that a session has ended, but not what to do.
+fn add_advice(error: CredentialsError) -> CredentialsError {
+    let CredentialsError::ProviderError(_) = error else { return error };
+    let advice = "if you use `aws login` or `aws sso login`, sign in again";
+    CredentialsError::provider_error(format!("{}; {advice}", with_causes(&error)))
 }
 
 fn find_file(variable_name: &str, default: &str) -> Option<PathBuf> {

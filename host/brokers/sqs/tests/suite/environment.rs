@@ -41,7 +41,7 @@ pub(crate) fn run_path_in_child(path: &str, variables: &[(&str, &str)]) {
     assert!(output.status.success() && text.contains("1 passed"), "{text}{errors}");
 }
 
-fn from_environment() -> SqsSettings {
+pub(crate) fn from_environment() -> SqsSettings {
     SqsSettings { region: None, endpoint: None, credentials: None, ..settings("http://unused") }
 }
 
@@ -170,8 +170,8 @@ echo "{\"Version\": 1, \"AccessKeyId\": \"a\", \"SecretAccessKey\": \"s\", \"Exp
 }
 
 /// A connection with settings from the environment, and the port that gets its requests.
-struct Recorded {
-    sqs: Sqs,
+pub(crate) struct Recorded {
+    pub(crate) sqs: Sqs,
     listener: TcpListener,
 }
 
@@ -180,7 +180,7 @@ impl Recorded {
         Self::connect_with(from_environment()).await
     }
 
-    async fn connect_with(settings: SqsSettings) -> Self {
+    pub(crate) async fn connect_with(settings: SqsSettings) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let endpoint = Some(format!("http://{}", listener.local_addr().expect("an address")));
         let settings = SqsSettings { endpoint, ..settings };
@@ -189,7 +189,7 @@ impl Recorded {
     }
 
     /// The key id and the region with which a request about this queue is signed.
-    async fn signer(&self, queue: &str) -> [String; 2] {
+    pub(crate) async fn signer(&self, queue: &str) -> [String; 2] {
         let read = async {
             let (stream, _) = self.listener.accept().await.expect("a connection");
             let mut lines = BufReader::new(stream).lines();

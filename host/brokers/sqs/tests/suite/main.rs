@@ -21,4 +21,5 @@ mod provisioning;
 mod publishing;
 mod roles;
 mod settings;
+mod sign_ins;
 mod topics;
