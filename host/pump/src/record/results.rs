@@ -19,6 +19,8 @@ use crate::verdict::{
 const MAX_IDS: usize = 1024;
 /// How long after the previous version's last message the next one is expected.
 const EXPECT_MESSAGES_SECONDS: u64 = 15;
+/// A time that is further behind the latest result means that the clock was set back.
+const MAX_LATENESS_SECONDS: u64 = 5;
 
 /// A call or a delivery that didn't get its message done.
 pub(crate) struct Unfinished<'a> {
@@ -100,7 +102,8 @@ impl RecentResults {
     }
 
     pub(crate) fn record_success(&self, message_id: &str, is_first_delivery: bool, now: Timestamp) {
-        let (mut state, at) = (self.0.lock(), seconds(now));
+        let mut state = self.0.lock();
+        let at = state.second_of(now);
         state.waits = None;
         if !is_first_delivery || !state.failed_at.is_empty() || !state.held.is_empty() {
             let id = hash(message_id);
@@ -125,8 +128,8 @@ impl RecentResults {
 
     pub(crate) fn record_unfinished(&self, message: Unfinished<'_>, now: Timestamp) {
         let Unfinished { kind, is_first_delivery, retry_in, .. } = message;
-        let (id, at) = (hash(message.message_id), seconds(now));
         let mut state = self.0.lock();
+        let (id, at) = (hash(message.message_id), state.second_of(now));
         state.forget_expired(at);
 
         let delay = match kind {
@@ -164,8 +167,9 @@ impl RecentResults {
 
     pub(crate) fn get(&self, handler: &str, now: Timestamp) -> Results {
         let mut state = self.0.lock();
-        state.forget_expired(seconds(now));
-        state.drop_old_seconds(seconds(now));
+        let now = state.second_of(now);
+        state.forget_expired(now);
+        state.drop_old_seconds(now);
 
         let successes = state.seconds.iter().filter(|it| it.succeeded > 0);
         let pair = |(id, at): (&u32, &u64)| (*id, *at);
@@ -184,6 +188,13 @@ impl RecentResults {
 }
 
 impl State {
+    /// Callers read the clock before they get the lock, so a later result may have overtaken them.
+    fn second_of(&self, time: Timestamp) -> u64 {
+        let at = seconds(time);
+        let latest = self.seconds.back().map(|it| it.at);
+        latest.filter(|it| (at..=at + MAX_LATENESS_SECONDS).contains(it)).unwrap_or(at)
+    }
+
     fn count(&mut self, result: Second) {
         match self.seconds.back_mut() {
             Some(last) if last.at == result.at => {
@@ -268,5 +279,23 @@ fn insert_if_low(times: &mut BTreeMap<u32, u64>, (id, at): (u32, u64), max: usiz
     times.insert(id, at);
     if times.len() > max {
         times.pop_last();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_late_result_keeps_the_later_ones_unless_the_clock_was_set_back() {
+        for (late, expected) in [(99, vec![(100, 2)]), (40, vec![(40, 1)])] {
+            let results = RecentResults::default();
+
+            results.record_success("a", true, Timestamp(100_000));
+            results.record_success("b", true, Timestamp(late * 1_000));
+
+            let successes = results.get("handler", Timestamp(100_000)).successes;
+            assert_eq!(Vec::from_iter(successes), expected);
+        }
     }
 }
