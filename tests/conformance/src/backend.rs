@@ -126,6 +126,17 @@ pub trait Backend: Send + Sync {
         false
     }
 
+    /// Lets other programs take the whole quota for administrative requests. Returns `false` if the
+    /// hosts make no request that has such a quota.
+    fn use_up_quota(&self) -> bool {
+        false
+    }
+
+    /// The number of the hosts' requests that the quota has refused.
+    fn refused_by_quota(&self) -> u64 {
+        0
+    }
+
     /// Reads the only message of a queue with another client. `None` if there is no other client.
     async fn read_raw(&self, _queue: &str) -> Result<Option<RawMessage>> {
         Ok(None)

@@ -54,6 +54,8 @@ pub struct Configuration {
     pub withholds_expired: bool,
     /// Whether a deferred message also blocks the other ordering keys in its part of the source.
     pub keys_share_queues: bool,
+    /// How many streams or waiting requests the service allows on one connection.
+    pub max_calls_per_connection: Option<usize>,
     /// Whether a destination reports the number of its messages.
     pub reports_depth: bool,
     /// Whether a destination reports the age of its oldest message.
@@ -85,6 +87,7 @@ impl Configuration {
             min_stall: Duration::from_secs(2),
             withholds_expired: false,
             keys_share_queues: false,
+            max_calls_per_connection: None,
             reports_depth: false,
             reports_age: false,
         }

@@ -99,6 +99,9 @@ pub(crate) struct HostOptions {
     /// If set, the host has a second subscription, `neighbour`, with this source. That subscription
     /// is paused and has no destinations.
     pub(crate) neighbour: Option<Role>,
+    /// The number of further subscriptions, which wait for messages from the queue
+    /// [`Role::Missing`].
+    pub(crate) idle_subscriptions: usize,
     /// Limits on concurrent calls that this host shares with other hosts.
     pub(crate) limits: Vec<Arc<SharedLimit>>,
     /// Replaces the trial's choice between sequential and concurrent calls.
@@ -133,6 +136,7 @@ impl Default for HostOptions {
             state: None,
             binding_states: None,
             neighbour: None,
+            idle_subscriptions: 0,
             limits: Vec::new(),
             dispatch: None,
             is_paused: false,
@@ -199,6 +203,10 @@ impl HostOptions {
             lines
                 .push(format!("[subscriptions.neighbour]\nhandler = 'test/{name}'\npaused = true"));
             lines.push(backend.source_keys(&queues.names, role));
+        }
+        for number in 0..self.idle_subscriptions {
+            lines.push(format!("[subscriptions.idle-{number}]\nhandler = 'test/{name}'"));
+            lines.push(backend.source_keys(&queues.names, Role::Missing));
         }
         lines.join("\n")
     }

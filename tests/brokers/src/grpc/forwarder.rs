@@ -13,14 +13,16 @@ use hyper::http::request::Parts;
 use hyper::service::service_fn;
 use hyper::{Request, Response, Uri};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use tokio::io::copy_bidirectional;
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::body::{DRAIN_TIMEOUT, RequestBody, RequestStart, ResponseBody, drain_stream};
-use super::limits::{FlowControl, Leases, MAX_STREAMS_PER_CONNECTION};
+use super::limits::{
+    FlowControl, Leases, MAX_STREAMS_PER_CONNECTION, QUOTA_EXCEEDED, is_administrator_operation,
+};
 use super::protocol::{Edit, Fault, Grpc};
+use super::{code, rest};
 use crate::proxy::{Action, Connection, Serve, Traffic};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -48,17 +50,15 @@ pub(super) struct Forwarder {
 
 impl Serve for Forwarder {
     /// Each client connection has its own connection to the server, and both end together.
-    async fn serve(self: Arc<Self>, mut connection: Connection) {
+    async fn serve(self: Arc<Self>, connection: Connection) {
         let Ok(is_grpc) = connection.is_http2().await else { return };
         let connecting = timeout(CONNECT_TIMEOUT, TcpStream::connect(&self.upstream)).await;
-        let Ok(Ok(mut stream)) = connecting else { return };
+        let Ok(Ok(stream)) = connecting else { return };
         // Turns off Nagle's algorithm, which would hold back a small frame until the previous one
         // is acknowledged.
         let _ = stream.set_nodelay(true);
         if !is_grpc {
-            // An error means that one side closed its connection.
-            let _ = copy_bidirectional(&mut connection, &mut stream).await;
-            return;
+            return rest::forward(connection, stream, &self.traffic.quota).await;
         }
         let client = hyper::client::conn::http2::Builder::new(TokioExecutor::new());
         let Ok((server, to_server)) = client.handshake(TokioIo::new(stream)).await else { return };
@@ -93,6 +93,9 @@ impl Forwarder {
         let is_stream = method.starts_with(STREAMING);
         let start = RequestStart::read(body, is_stream).await?;
         let (in_flight, action) = self.traffic.begin(method, &start.message);
+        if is_administrator_operation(method_of(&parts)) && !self.traffic.quota.allows() {
+            return status(code::RESOURCE_EXHAUSTED, QUOTA_EXCEEDED);
+        }
         let response = self.apply_action(action, server, &parts, start).await?;
         Ok(response.map(|body| body.in_flight(in_flight)))
     }

@@ -8,10 +8,23 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::protobuf::{fields, number, values};
+use crate::proxy::Rate;
 
 /// Google's own clients open more connections because of this limit. See
 /// <https://github.com/googleapis/google-cloud-go/pull/2624>.
 pub(super) const MAX_STREAMS_PER_CONNECTION: u32 = 100;
+
+/// A project's quota for administrator operations. See <https://cloud.google.com/pubsub/quotas>.
+pub(super) const ADMINISTRATOR_QUOTA: Rate =
+    Rate { requests: 6_000, period: Duration::from_mins(1) };
+pub(super) const QUOTA_EXCEEDED: &str =
+    "Quota exceeded for quota metric 'Administrator operations'";
+
+pub(super) fn is_administrator_operation(method: &str) -> bool {
+    ["Get", "List", "Create", "Update", "Delete", "SetIam", "TestIam"]
+        .iter()
+        .any(|verb| method.starts_with(verb))
+}
 
 /// When the lease of each message that a stream has sent ends, by its acknowledgement id.
 #[derive(Default)]

@@ -24,8 +24,8 @@
 //!
 //! Each client connection has its own connection to the server, and both end together. If the
 //! server is down, clients therefore see closed connections. The host uses HTTP/1.1 to create
-//! topics and subscriptions. The proxy forwards such connections without counting them or applying
-//! rules.
+//! topics and subscriptions. Such requests take from the quota, but aren't counted, and no rule
+//! applies to them.
 
 mod body;
 pub mod code;
@@ -34,6 +34,7 @@ mod limits;
 mod message;
 mod protobuf;
 mod protocol;
+mod rest;
 
 use crate::Error;
 use crate::proxy::{Network, Proxy, Traffic};

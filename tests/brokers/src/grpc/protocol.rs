@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::proxy::{Applied, Protocol, RuleBuilder};
+use super::limits::ADMINISTRATOR_QUOTA;
+use crate::proxy::{Applied, Protocol, Rate, RuleBuilder};
 
 /// Changes a message of the response. Also gets the first message of the request.
 pub(super) type Edit = dyn Fn(&[u8], Vec<u8>) -> Vec<u8> + Send + Sync;
@@ -18,6 +19,8 @@ impl Protocol for Grpc {
     /// The first message in protobuf format, not decompressed. Empty if the call has none.
     type Request = [u8];
     type Fault = Fault;
+
+    const QUOTA: Option<Rate> = Some(ADMINISTRATOR_QUOTA);
 }
 
 #[derive(Clone)]

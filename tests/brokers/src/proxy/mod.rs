@@ -11,6 +11,7 @@
 mod connection;
 mod network;
 mod protocol;
+mod quota;
 mod rules;
 mod traffic;
 
@@ -26,6 +27,7 @@ pub use network::Network;
 pub(crate) use network::Serve;
 pub(crate) use protocol::Action;
 pub use protocol::Protocol;
+pub use quota::{Quota, Rate};
 pub use rules::{Applied, RuleBuilder};
 pub(crate) use traffic::{InFlight, Traffic};
 
@@ -49,6 +51,12 @@ impl<P: Protocol> Proxy<P> {
     #[must_use]
     pub fn network(&self) -> &Network {
         &self.network
+    }
+
+    /// The service's quota for administrative requests.
+    #[must_use]
+    pub fn quota(&self) -> &Quota {
+        &self.traffic.quota
     }
 
     /// Removes all rules. Requests that already hang stay that way.

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::protocol::{Action, Protocol};
+use super::quota::Quota;
 use super::rules::Rules;
 
 const MAX_REQUESTS: usize = 4_096;
@@ -16,6 +17,7 @@ const MAX_REQUESTS: usize = 4_096;
 /// The rules and the recorded requests, which all connections of a proxy share with the test.
 pub(crate) struct Traffic<P: Protocol> {
     pub(super) rules: Rules<P>,
+    pub(crate) quota: Quota,
     pub(super) counts: watch::Sender<BTreeMap<P::Operation, u64>>,
     pub(super) in_flight: Mutex<BTreeMap<P::Operation, u64>>,
     pub(super) end_times: Mutex<BTreeMap<P::Operation, VecDeque<SystemTime>>>,
@@ -26,6 +28,7 @@ impl<P: Protocol> Traffic<P> {
     pub(crate) fn new() -> Arc<Self> {
         Arc::new(Self {
             rules: Rules::new(),
+            quota: Quota::new(P::QUOTA),
             counts: watch::Sender::default(),
             in_flight: Mutex::default(),
             end_times: Mutex::default(),

@@ -78,6 +78,9 @@ impl Forwarder {
         let operation = operation(&parts, &body);
         let json: Value = serde_json::from_slice(&body).unwrap_or_default();
         let (_in_flight, action) = self.traffic.begin(operation.clone(), &json);
+        if operation == "ListSubscriptionsByTopic" && !self.traffic.quota.allows() {
+            return throttled();
+        }
         match action {
             None => self.forward(&operation, &parts, body).await.map(box_body),
             Some(Action::DropBefore) => Err(Closed),
@@ -192,6 +195,14 @@ fn error_response(status: u16, error_header: String, body: Bytes) -> Result<Prox
         .header(CONTENT_TYPE, JSON)
         .header("x-amzn-query-error", error_header);
     response.body(body).map(box_body).map_err(|_| Closed)
+}
+
+/// SNS's answer to a request above its quota.
+fn throttled() -> Result<ProxyResponse, Closed> {
+    let body = "<ErrorResponse><Error><Type>Sender</Type><Code>Throttling</Code>\
+                <Message>Rate exceeded</Message></Error></ErrorResponse>";
+    let response = Response::builder().status(400).header(CONTENT_TYPE, "text/xml");
+    response.body(body.into()).map(box_body).map_err(|_| Closed)
 }
 
 fn headers_only() -> ProxyResponse {

@@ -1,12 +1,13 @@
 //! The faults that a test can simulate only with the SQS proxy.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use serde_json::{Value, json};
 
 use super::edit::Edit;
-use crate::proxy::{Applied, Protocol, RuleBuilder};
+use crate::proxy::{Applied, Protocol, Rate, RuleBuilder};
 
 /// The HTTP API of SQS and SNS. If a request or its answer is lost, the connection closes.
 #[derive(Debug)]
@@ -17,6 +18,10 @@ impl Protocol for SqsHttp {
     /// The body. `Null` if it isn't JSON.
     type Request = Value;
     type Fault = Fault;
+
+    /// An account's limit on `ListSubscriptionsByTopic`. See
+    /// <https://docs.aws.amazon.com/general/latest/gr/sns.html#limits_sns_api>.
+    const QUOTA: Option<Rate> = Some(Rate { requests: 30, period: Duration::from_secs(1) });
 }
 
 #[derive(Clone)]

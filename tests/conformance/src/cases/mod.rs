@@ -27,6 +27,7 @@ mod redriving;
 mod rejecting;
 mod retrying;
 mod semantics;
+mod service_limits;
 mod settling;
 
 use anyhow::Result;
@@ -120,6 +121,7 @@ pub(crate) fn all() -> Vec<Case> {
         rejecting::CASES,
         retrying::CASES,
         semantics::CASES,
+        service_limits::CASES,
         settling::CASES,
     ]
     .concat();

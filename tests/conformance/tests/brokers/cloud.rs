@@ -20,6 +20,7 @@ const CONSISTENCY_DELAY: Duration = Duration::from_mins(1);
 const SKIPPED: &[(&str, &str)] = &[
     ("C-6 allocations", "it doesn't depend on the server"),
     ("C-6 calls", "the proxy that counts calls supports neither TLS nor signatures"),
+    ("S-1 quota", "it would take the quota from the account's other programs"),
     ("D-10", "its other clients are set up only for the emulators"),
 ];
 

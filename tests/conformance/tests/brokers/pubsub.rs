@@ -69,6 +69,7 @@ const PULL: Configuration = Configuration {
     // The emulator answers an empty pull one second before its deadline, so a stall of one second
     // already makes the pull time out.
     min_stall: Duration::from_secs(1),
+    max_calls_per_connection: Some(100),
     ..Configuration::new("Pub/Sub pull")
 };
 /// With ordering keys, the emulator doesn't move a message at the delivery limit. Instead, it fails
@@ -306,6 +307,15 @@ impl Backend for Pubsub {
 
     fn calls(&self) -> BTreeMap<String, u64> {
         self.proxy.counts()
+    }
+
+    fn use_up_quota(&self) -> bool {
+        self.proxy.quota().use_up();
+        true
+    }
+
+    fn refused_by_quota(&self) -> u64 {
+        self.proxy.quota().refused()
     }
 
     fn inject(&self, fault: Fault, queue: &str, times: u64) -> bool {

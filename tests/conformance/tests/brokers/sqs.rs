@@ -294,6 +294,15 @@ impl Backend for Sqs {
         calls
     }
 
+    fn use_up_quota(&self) -> bool {
+        self.proxy.quota().use_up();
+        publishes_to_topics(self.configuration)
+    }
+
+    fn refused_by_quota(&self) -> u64 {
+        self.proxy.quota().refused()
+    }
+
     fn inject(&self, fault: Fault, queue: &str, times: u64) -> bool {
         let Operations { receive, release, ack, publish, .. } = OPERATIONS;
         let on = |operation| self.on(operation, queue.to_owned());
