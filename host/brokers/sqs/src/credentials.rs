@@ -85,7 +85,7 @@ impl RotatingCredentials {
         Self { new_loader: Box::new(new_loader), expiry, state }
     }
 
-    async fn current(&self) -> Result<Credentials, CredentialsError> {
+    async fn current(&self, now: SystemTime) -> Result<Credentials, CredentialsError> {
         let mut state = self.state.lock().await;
         if state.files.have_changed().await {
             tracing::info!("AWS credentials or configuration file changed");
@@ -95,7 +95,7 @@ impl RotatingCredentials {
             (state.chain, state.cached) = (None, None);
         }
         if let Some((credentials, renew_at)) = &state.cached
-            && SystemTime::now() < *renew_at
+            && now < *renew_at
         {
             return Ok(credentials.clone());
         }
@@ -103,14 +103,14 @@ impl RotatingCredentials {
         // Boxed so that loading doesn't enlarge every request's future.
         let old = state.cached.as_ref().map(|(old, _)| old.clone());
         let load = Box::pin(self.load(&mut state));
-        let credentials = match old.filter(|it| it.expiry() > Some(SystemTime::now())) {
+        let credentials = match old.filter(|it| it.expiry() > Some(now)) {
             // Until they expire, the old credentials outlast a renewal that fails or hangs.
             Some(old) => {
                 timeout(RENEWAL_TIMEOUT, load).await.ok().and_then(Result::ok).unwrap_or(old)
             }
             None => load.await?,
         };
-        state.cached = Some((credentials.clone(), SystemTime::now() + time_to_use(&credentials)));
+        state.cached = Some((credentials.clone(), now + time_to_use(&credentials, now)));
         Ok(credentials)
     }
 
@@ -134,7 +134,7 @@ impl ProvideCredentials for RotatingCredentials {
     where
         Self: 'a,
     {
-        future::ProvideCredentials::new(self.current())
+        future::ProvideCredentials::new(self.current(SystemTime::now()))
     }
 }
 
@@ -159,9 +159,9 @@ fn find_file(variable_name: &str, default: &str) -> Option<PathBuf> {
     }
 }
 
-fn time_to_use(credentials: &Credentials) -> Duration {
+fn time_to_use(credentials: &Credentials, now: SystemTime) -> Duration {
     let Some(expiry) = credentials.expiry() else { return MAX_AGE };
-    let remaining = expiry.duration_since(SystemTime::now()).unwrap_or_default();
+    let remaining = expiry.duration_since(now).unwrap_or_default();
     remaining.saturating_sub(EXPIRY_MARGIN).max(remaining / 2)
 }
 
@@ -180,4 +180,63 @@ fn trim(credentials: &Credentials) -> Result<Credentials, CredentialsError> {
         }
     }
     Ok(Credentials::new(key_id, secret, token.map(str::to_owned), credentials.expiry(), "default"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::AtomicU32;
+
+    use aws_config::{BehaviorVersion, Region};
+    use aws_credential_types::credential_fn::provide_credentials_fn;
+    use aws_smithy_http_client::tls::TrustStore;
+
+    use super::*;
+
+    fn minute(number: u64) -> SystemTime {
+        SystemTime::UNIX_EPOCH + Duration::from_mins(number)
+    }
+
+    /// The key with the id N expires after N hours. The request for the key `hangs` never ends.
+    async fn numbered_keys(hangs: u32) -> RotatingCredentials {
+        let requests = Arc::new(AtomicU32::new(0));
+        let provider = SharedCredentialsProvider::new(provide_credentials_fn(move || {
+            let number = requests.fetch_add(1, Ordering::Relaxed) + 1;
+            async move {
+                if number == hangs {
+                    std::future::pending::<()>().await;
+                }
+                let expiry = Some(minute(60 * u64::from(number)));
+                Ok(Credentials::new(number.to_string(), "secret", None, expiry, "test"))
+            }
+        }));
+        let new_loader = move || {
+            aws_config::defaults(BehaviorVersion::latest())
+                .region(Region::new("eu-west-1"))
+                .http_client(crate::http::new_client(TrustStore::empty()))
+                .credentials_provider(provider.clone())
+        };
+        RotatingCredentials::new(ExpiryWatcher::default(), new_loader).await
+    }
+
+    async fn key_at(credentials: &RotatingCredentials, minutes: u64) -> String {
+        credentials.current(minute(minutes)).await.unwrap().access_key_id().to_owned()
+    }
+
+    #[tokio::test]
+    async fn a_key_that_has_expired_while_the_machine_slept_is_not_used() {
+        let credentials = numbered_keys(0).await;
+
+        assert_eq!(key_at(&credentials, 0).await, "1");
+        assert_eq!(key_at(&credentials, 50).await, "1");
+        assert_eq!(key_at(&credentials, 90).await, "2");
+    }
+
+    #[tokio::test]
+    async fn a_valid_key_outlasts_a_renewal_that_hangs() {
+        let credentials = numbered_keys(2).await;
+
+        assert_eq!(key_at(&credentials, 0).await, "1");
+        assert_eq!(key_at(&credentials, 56).await, "1");
+        assert_eq!(key_at(&credentials, 59).await, "3");
+    }
 }
