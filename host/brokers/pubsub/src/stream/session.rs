@@ -31,6 +31,8 @@ const STABLE_AFTER: Duration = Duration::from_secs(10);
 /// How long a stopped stream may take to end. Messages that arrive in that time are given back to
 /// the service. If we dropped the stream immediately, they would stay leased.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
+/// A clogged stream gets this much longer, because no shutdown waits for it.
+const CLOGGED_EXTRA_TIME: Duration = Duration::from_secs(3);
 
 /// Pulls replace the stream once deferred messages take half of its limits, and until they take less
 /// than a quarter.
@@ -185,6 +187,7 @@ impl Stream {
                 changed.await;
             }
             end.cancel();
+            stop.run_until_cancelled(sleep(CLOGGED_EXTRA_TIME)).await;
             sleep(CLOSE_TIMEOUT).await;
         };
         tokio::select! {
