@@ -67,6 +67,7 @@
 //! - [`attributes`] converts headers to a broker's attributes and back. [`packed`] is the format
 //!   for those that don't fit.
 //! - [`batch`] lets concurrent publishes share requests.
+//! - [`size_limits`] lets open sinks follow their destinations' limits.
 //! - [`subscribers`] stops publishing to a topic that would drop the messages.
 //! - [`delay_queue`] keeps deferred messages in the host, for brokers that can't delay them.
 //! - [`keys`] reads the keys that several brokers have, such as `tls`. [`tls`] then encrypts
@@ -87,6 +88,7 @@ mod error;
 pub mod keys;
 pub mod packed;
 mod settings;
+pub mod size_limits;
 pub mod subscribers;
 pub mod tls;
 

@@ -78,6 +78,7 @@ pub(crate) fn run(
         found.check_refusals(&config, role);
         return Ok(found);
     };
+    found.check_protocol(client, &inspector);
     found.check_session(client, &inspector, &spec.group);
     found.check_start(&inspector, spec, &partitions);
 
@@ -208,6 +209,15 @@ impl Findings {
             Some(false) => Warning::Denied(format!("topic {topic} denies {permission} to the host, so messages wait; allow it")),
             None => Warning::Unverified(format!("topic {topic} wasn't checked for the permission {permission}; check it with Kafka's tools")),
         });
+    }
+
+    fn check_protocol(&mut self, client: &Client, inspector: &Inspector<'_>) {
+        if client.settings.group_protocol == Some(GroupProtocol::Consumer)
+            && inspector.group_protocol() == Ok(GroupProtocol::Classic)
+        {
+            let text = "the servers lack the group protocol \"consumer\": remove `group_protocol`";
+            self.differences.push(Difference::Other(text.to_owned()));
+        }
     }
 
     /// Warns if the servers end a silent member's session sooner than `session_timeout`. The

@@ -23,6 +23,9 @@ pub(crate) type CallError = pumphouse_broker_common::CallError<String>;
 
 pub(crate) const NO_CLUSTER: &str = "Sentinel and clusters with several shards aren't supported: use the redis:// URL of one primary server";
 
+/// A node of a cluster answers like this after a failover, and if another shard has the key.
+const NOT_PRIMARY: &str = "another node is the primary: the URL must lead to it, and the cluster must have only one shard";
+
 /// Sends commands through one connection, which all its callers share. A blocking command would
 /// stop the other callers, so it needs a separate connection from [`Client::connect`].
 pub(crate) struct Client {
@@ -196,7 +199,7 @@ fn classify(error: RedisError) -> CallError {
     let (kind, text) = match code {
         "NOGROUP" => (ErrorKind::Missing, detail),
         "NOAUTH" | "WRONGPASS" | "NOPERM" => (ErrorKind::Denied, detail),
-        "MOVED" | "ASK" => (ErrorKind::Refused, NO_CLUSTER),
+        "MOVED" | "ASK" => (ErrorKind::Unavailable, NOT_PRIMARY),
         "ERR" | "WRONGTYPE" | "CROSSSLOT" => (ErrorKind::Refused, detail),
         // The others describe the server's state, such as LOADING, READONLY, MISCONF and BUSY.
         _ => (ErrorKind::Unavailable, detail),
@@ -215,7 +218,7 @@ fn without_script_line(detail: &str) -> &str {
 
 /// Whether the connection is broken, or reaches an old primary, or needs a new password.
 fn needs_new_connection(error: &CallError) -> bool {
-    matches!(error.status.as_deref(), None | Some("READONLY" | "MASTERDOWN" | "NOAUTH"))
+    matches!(error.status.as_deref(), None | Some("READONLY" | "MOVED" | "MASTERDOWN" | "NOAUTH"))
 }
 
 #[cfg(test)]

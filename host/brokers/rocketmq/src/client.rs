@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use pumphouse_broker_common::size_limits::SizeLimits;
 use pumphouse_contract::{Clock, with_causes};
 use rocketmq_client_rust::{
     ClientConfig, ClientInstanceHandle, ClientResult, ClientRpcHook, ClientRuntime,
@@ -51,6 +52,8 @@ pub struct Rocketmq {
     pub(crate) timeouts: Timeouts,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) group_lists: Arc<GroupListCache>,
+    /// By topic.
+    pub(crate) size_limits: Arc<SizeLimits>,
 }
 
 /// The client's runtime and the idle handles.
@@ -95,6 +98,7 @@ impl Rocketmq {
             timeouts,
             clock,
             group_lists: Arc::default(),
+            size_limits: Arc::default(),
         })
     }
 

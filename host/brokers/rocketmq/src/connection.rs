@@ -103,7 +103,12 @@ impl Connection for Rocketmq {
     ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
         Box::pin(async {
             let spec = sink.settings::<SinkSpec>()?.clone();
-            provision::sink(self, &SinkSpec { provision: Provision::Validate, ..spec }).await
+            let spec = SinkSpec { provision: Provision::Validate, ..spec };
+            let info = provision::sink(self, &spec).await?;
+            if let Some(max_bytes) = info.max_message_bytes {
+                self.size_limits.update(&spec.topic, max_bytes);
+            }
+            Ok(info)
         })
     }
 

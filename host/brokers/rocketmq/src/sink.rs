@@ -1,5 +1,8 @@
 //! Publishes messages to a topic.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use cheetah_string::CheetahString;
 use pumphouse_broker_common::{ErrorKind, with_timeout};
 use pumphouse_contract::ports::{BoxFuture, PublishError, Sink};
@@ -34,7 +37,7 @@ pub(crate) struct TopicSink {
     topic: CheetahString,
     kind: Kind,
     /// The brokers' `maxMessageSize`.
-    max_body_bytes: usize,
+    size_limit: Arc<AtomicUsize>,
     rocketmq: Rocketmq,
     route: WriteRoute,
 }
@@ -45,11 +48,18 @@ impl TopicSink {
         Self {
             name: spec.topic.clone(),
             kind: spec.kind,
-            max_body_bytes: max_body_bytes.unwrap_or(DEFAULT_MAX_BODY_BYTES).min(MAX_SENT_BYTES),
+            size_limit: match max_body_bytes {
+                Some(max_bytes) => rocketmq.size_limits.update(&spec.topic, max_bytes),
+                None => Arc::new(DEFAULT_MAX_BODY_BYTES.into()),
+            },
             rocketmq: rocketmq.clone(),
             route: WriteRoute::new(rocketmq, topic.clone()),
             topic,
         }
+    }
+
+    fn max_body_bytes(&self) -> usize {
+        self.size_limit.load(Ordering::Relaxed).min(MAX_SENT_BYTES)
     }
 
     async fn send(&self, message: Outgoing) -> Result<String, PublishError> {
@@ -63,7 +73,7 @@ impl TopicSink {
         // no room for some headers, and appended them to the body.
         let can_shrink = is_copy && wire.body.len() > body_length;
         wire.properties.push((ID.to_owned(), id.clone()));
-        let wire = compress_if_large(wire, self.max_body_bytes).await.map_err(|text| {
+        let wire = compress_if_large(wire, self.max_body_bytes()).await.map_err(|text| {
             CallError::new(ErrorKind::Refused, text).into_publish_error(&self.name, can_shrink)
         })?;
 
@@ -170,6 +180,6 @@ impl Sink for TopicSink {
     }
 
     fn check(&self, message: &Outgoing) -> Result<(), TextError> {
-        check(message, self.kind, &MessageClientIDSetter::create_uniq_id(), self.max_body_bytes)
+        check(message, self.kind, &MessageClientIDSetter::create_uniq_id(), self.max_body_bytes())
     }
 }

@@ -37,6 +37,8 @@ impl Broker for SqsBroker {
             reports_depth: true,
             reports_retention: true,
             meters_checks: true,
+            // The SDK logs several lines for each failure to get credentials, which we report too.
+            log_filter: "aws_config=error",
             ..BrokerInfo::new("sqs")
         }
     }

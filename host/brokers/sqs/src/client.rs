@@ -1,9 +1,7 @@
 //! Connects to SQS and SNS.
 
-use std::collections::HashMap;
 use std::fmt;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use aws_config::identity::IdentityCache;
 use aws_config::profile::ProfileFileCredentialsProvider;
@@ -14,6 +12,7 @@ use aws_config::{BehaviorVersion, ConfigLoader, Region, SdkConfig};
 use aws_sdk_sqs::config::{SharedCredentialsProvider, StalledStreamProtectionConfig};
 use aws_smithy_http_client::tls::TrustStore;
 use pumphouse_broker_common::environment::{check_variables, variable};
+use pumphouse_broker_common::size_limits::SizeLimits;
 use pumphouse_contract::Clock;
 
 use crate::credentials::{ExpiryWatcher, RotatingCredentials};
@@ -53,6 +52,7 @@ pub struct Sqs {
     pub(crate) timeouts: Timeouts,
     pub(crate) region: Region,
     pub(crate) clock: Arc<dyn Clock>,
+    /// By URL or ARN.
     pub(crate) size_limits: Arc<SizeLimits>,
     pub(crate) recent_changes: Arc<RecentChanges>,
 }
@@ -61,21 +61,6 @@ pub struct Sqs {
 pub(crate) struct Shared {
     pub(crate) config: SdkConfig,
     pub(crate) expiry: ExpiryWatcher,
-}
-
-/// The `MaximumMessageSize` of each destination, by URL or ARN. A running host checks its
-/// destinations again from time to time. The open sinks share these values, so they see a changed
-/// limit.
-#[derive(Default)]
-pub(crate) struct SizeLimits(Mutex<HashMap<String, Arc<AtomicUsize>>>);
-
-impl SizeLimits {
-    pub(crate) fn update(&self, url: &str, max_bytes: usize) -> Arc<AtomicUsize> {
-        let mut limits = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let limit = limits.entry(url.to_owned()).or_default();
-        limit.store(max_bytes, Ordering::Relaxed);
-        limit.clone()
-    }
 }
 
 impl fmt::Debug for Sqs {

@@ -1,6 +1,7 @@
 //! The SDK's usual credentials, loaded again when their files change. The SDK itself reads the
 //! files only once.
 
+use std::error::Error;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -17,6 +18,7 @@ use aws_sdk_sqs::error::BoxError;
 use pumphouse_broker_common::environment::{WatchedFiles, variable};
 use pumphouse_contract::with_causes;
 use tokio::sync::Mutex;
+use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 /// The variables that name the shared files, and the files' default names.
@@ -28,6 +30,8 @@ const FILES: [(&str, &str); 2] =
 const EXPIRY_MARGIN: Duration = Duration::from_secs(5 * 60);
 /// How long requests wait for new credentials, while the old ones are still valid.
 const RENEWAL_TIMEOUT: Duration = Duration::from_secs(3);
+/// The limit for one request for credentials.
+const LOAD_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long credentials without an expiry are used. The same as in the SDK.
 const MAX_AGE: Duration = Duration::from_secs(15 * 60);
 
@@ -64,11 +68,16 @@ pub(crate) struct RotatingCredentials {
     state: Mutex<CredentialCache>,
 }
 
+type LoadResult = Result<(SharedCredentialsProvider, Credentials), CredentialsError>;
+
 struct CredentialCache {
     files: WatchedFiles,
     /// The SDK's chain of providers, which keeps what it has read from the files. `None` after the
     /// files have changed, and after a failure.
     chain: Option<SharedCredentialsProvider>,
+    /// A request for credentials that has outlasted its caller. It isn't cancelled, because the
+    /// server may already have replaced a session's token, and the SDK must save the new one.
+    loading: Option<JoinHandle<LoadResult>>,
     /// The last credentials, and when to renew them. That is a time on the wall clock, which goes on
     /// while the machine sleeps.
     cached: Option<(Credentials, SystemTime)>,
@@ -81,7 +90,7 @@ impl RotatingCredentials {
     ) -> Self {
         let paths = FILES.into_iter().filter_map(|(name, default)| find_file(name, default));
         let files = WatchedFiles::new(paths.collect()).await;
-        let state = Mutex::new(CredentialCache { files, chain: None, cached: None });
+        let state = Mutex::new(CredentialCache { files, chain: None, loading: None, cached: None });
         Self { new_loader: Box::new(new_loader), expiry, state }
     }
 
@@ -89,7 +98,7 @@ impl RotatingCredentials {
         let mut state = self.state.lock().await;
         if state.files.have_changed().await {
             tracing::info!("AWS credentials or configuration file changed");
-            (state.chain, state.cached) = (None, None);
+            (state.chain, state.loading, state.cached) = (None, None, None);
         }
         if self.expiry.0.swap(false, Ordering::Relaxed) {
             (state.chain, state.cached) = (None, None);
@@ -114,19 +123,32 @@ impl RotatingCredentials {
         Ok(credentials)
     }
 
+    /// Cancel-safe: the next call continues to wait for the same request.
     async fn load(&self, state: &mut CredentialCache) -> Result<Credentials, CredentialsError> {
-        let chain = match state.chain.take() {
-            Some(chain) => Some(chain),
-            None => (self.new_loader)().load().await.credentials_provider(),
-        };
-        let chain = chain.ok_or_else(CredentialsError::not_loaded_no_source)?;
+        let loading = state
+            .loading
+            .get_or_insert_with(|| tokio::spawn(request(state.chain.take(), (self.new_loader)())));
+        let result = loading.await;
+        state.loading = None;
 
         // Keep the chain only if it succeeds. A chain explains what is wrong only in its first
-        // error, so each attempt after a failure needs a new chain.
-        let credentials = chain.provide_credentials().await.map_err(add_advice)?;
+        // error, so each request after a failure needs a new chain.
+        let (chain, credentials) = result.map_err(CredentialsError::unhandled)??;
         state.chain = Some(chain);
         trim(&credentials)
     }
+}
+
+async fn request(chain: Option<SharedCredentialsProvider>, loader: ConfigLoader) -> LoadResult {
+    let chain = match chain {
+        Some(chain) => Some(chain),
+        None => loader.load().await.credentials_provider(),
+    };
+    let chain = chain.ok_or_else(CredentialsError::not_loaded_no_source)?;
+
+    let result = timeout(LOAD_TIMEOUT, chain.provide_credentials()).await;
+    let result = result.map_err(|_| CredentialsError::provider_timed_out(LOAD_TIMEOUT))?;
+    Ok((chain, result.map_err(add_advice)?))
 }
 
 impl ProvideCredentials for RotatingCredentials {
@@ -146,9 +168,11 @@ impl fmt::Debug for RotatingCredentials {
 
 /// The SDK says that a session has ended, but not what to do.
 fn add_advice(error: CredentialsError) -> CredentialsError {
-    let CredentialsError::ProviderError(_) = error else { return error };
+    let (CredentialsError::ProviderError(_), Some(cause)) = (&error, error.source()) else {
+        return error;
+    };
     let advice = "if you use `aws login` or `aws sso login`, sign in again";
-    CredentialsError::provider_error(format!("{}; {advice}", with_causes(&error)))
+    CredentialsError::provider_error(format!("{}; {advice}", with_causes(cause)))
 }
 
 fn find_file(variable_name: &str, default: &str) -> Option<PathBuf> {
@@ -196,14 +220,14 @@ mod tests {
         SystemTime::UNIX_EPOCH + Duration::from_mins(number)
     }
 
-    /// The key with the id N expires after N hours. The request for the key `hangs` never ends.
-    async fn numbered_keys(hangs: u32) -> RotatingCredentials {
+    /// The key with the id N expires after N hours. The request for the key `slow` takes too long.
+    async fn numbered_keys(slow: u32) -> RotatingCredentials {
         let requests = Arc::new(AtomicU32::new(0));
         let provider = SharedCredentialsProvider::new(provide_credentials_fn(move || {
             let number = requests.fetch_add(1, Ordering::Relaxed) + 1;
             async move {
-                if number == hangs {
-                    std::future::pending::<()>().await;
+                if number == slow {
+                    tokio::time::sleep(RENEWAL_TIMEOUT * 3 / 2).await;
                 }
                 let expiry = Some(minute(60 * u64::from(number)));
                 Ok(Credentials::new(number.to_string(), "secret", None, expiry, "test"))
@@ -231,12 +255,12 @@ mod tests {
         assert_eq!(key_at(&credentials, 90).await, "2");
     }
 
-    #[tokio::test]
-    async fn a_valid_key_outlasts_a_renewal_that_hangs() {
+    #[tokio::test(start_paused = true)]
+    async fn a_valid_key_outlasts_a_slow_renewal_which_still_finishes() {
         let credentials = numbered_keys(2).await;
 
         assert_eq!(key_at(&credentials, 0).await, "1");
         assert_eq!(key_at(&credentials, 56).await, "1");
-        assert_eq!(key_at(&credentials, 59).await, "3");
+        assert_eq!(key_at(&credentials, 59).await, "2");
     }
 }

@@ -62,7 +62,7 @@ impl<'a> Inspector<'a> {
 
     /// The newest group protocol that the servers advertise. A member that tried a newer one would
     /// wait forever, without an error.
-    pub(super) fn group_protocol(&self) -> Result<GroupProtocol, Error> {
+    pub(crate) fn group_protocol(&self) -> Result<GroupProtocol, Error> {
         let client = self.producer.inner.client();
         let mut answer = ffi::has_consumer_protocol(client.native_client());
         if answer.is_none() {

@@ -8,6 +8,10 @@ use crate::common::{Setup, depth, next};
 #[tokio::test]
 async fn the_default_settings_receive_commit_and_keep_dead_letters() {
     let server = Kafka::start_version_3().await.unwrap();
+    let forced = Setup { section: "group_protocol = 'consumer'".into(), ..Setup::new(&server) };
+    let error = forced.connect().await.try_source().await.err().unwrap();
+    assert!(error.message.contains("remove `group_protocol`"), "{error:?}");
+
     let setup = Setup::new(&server);
     let host = setup.connect().await;
     let opened = host.try_source().await.unwrap();

@@ -13,7 +13,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use super::Stream;
 use super::backlog::{Extensions, LeaseCheck, LeaseState, PushResult, ReleaseOutcome, Releases};
 use super::lane::PushedMessage;
-use crate::settle::{MAX_BATCH, delay_seconds};
+use crate::settle::{MAX_BATCH, MAX_DELAY, delay_seconds};
 
 /// How often to check leases.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -77,8 +77,16 @@ impl Stream {
                 let failed =
                     self.settler.modify_ack_deadline(chunk.to_vec(), delay_seconds(delay)).await;
                 self.log_failed_releases(failed.len());
+                self.note_releases(chunk.len().saturating_sub(failed.len()), delay);
+                self.changed.notify_waiters();
             }
         }
+    }
+
+    /// Every message that is released with a delay keeps its place in the stream meanwhile.
+    pub(super) fn note_releases(&self, messages: usize, delay: Duration) {
+        let (mut state, end) = (self.state.lock(), self.now().plus(delay.min(MAX_DELAY)));
+        (0..messages).for_each(|_| state.deferrals.add(end));
     }
 
     pub(super) fn log_failed_releases(&self, messages: usize) {

@@ -304,7 +304,7 @@ impl Stream {
         }
         for (settlement, result) in with_followers.iter().zip(&results) {
             if let (Action::Release(delay), Ok(())) = (settlement.action, result) {
-                self.state.lock().deferrals.add(self.now().plus(delay.min(MAX_DELAY)));
+                self.note_releases(1, delay);
             }
         }
         let mut results = with_followers.into_iter().zip(results);

@@ -4,8 +4,9 @@
 use std::time::Duration;
 
 use pumphouse_broker_common::{ProvisionError, Warning};
+use pumphouse_contract::ports::PublishError;
 use pumphouse_test_brokers::Redis;
-use pumphouse_test_support::{ack, assert_each, eventually, reject, request};
+use pumphouse_test_support::{ack, assert_each, eventually, outgoing, reject, request};
 use tempfile::NamedTempFile;
 
 use crate::receiving::add_large;
@@ -137,6 +138,30 @@ async fn a_cluster_with_one_shard_works() {
             ack(&*source, &delivery).await;
         }
     }
+}
+
+#[tokio::test]
+async fn after_a_failover_in_a_cluster_the_host_connects_to_the_new_primary() {
+    let (old, _) = start_node("redis", "0 16383").await;
+    let (new, bus) = start_node("redis", "0 0").await;
+    new.run_line("CLUSTER FLUSHSLOTS");
+    let url = new.url();
+    old.run_line(&format!("CLUSTER MEET 127.0.0.1 {} {bus}", url.rsplit(':').next().unwrap()));
+    wait_for_cluster(&old).await;
+    wait_for_cluster(&new).await;
+    let streams = Streams::new(&old.url()).await;
+    let events = streams.open_sink(&streams.events).await;
+
+    new.run_line(&format!("CLUSTER REPLICATE {}", old.run_line("CLUSTER MYID").as_str().unwrap()));
+    new.run_line("CLUSTER FAILOVER TAKEOVER");
+    streams.set_url(&url);
+
+    // The old primary keeps the connection open, and takes messages until it learns of the failover.
+    let is_replica = || format!("{:?}", old.run_line("ROLE")).contains("slave");
+    eventually("the failover", is_replica).await;
+    let published = events.publish(outgoing("text")).await;
+    assert!(matches!(published, Err(PublishError::Unavailable(..))), "{published:?}");
+    events.publish(outgoing("text")).await.unwrap();
 }
 
 #[tokio::test]

@@ -135,11 +135,13 @@ async fn each_setting_works_or_causes_a_warning_or_is_refused() {
         (Some(Duration::from_hours(72)), Some(4 << 20))
     );
 
-    // A handler learns of the limit before its commit.
-    configure(&server, "maxMessageSize", "1000").await;
+    // A handler learns of the limit before its commit, also through a sink that is already open.
     let spec = SinkSpec::new("ours", Provision::Validate);
+    let sink = rocketmq.sink(spec.clone()).await.expect("a sink");
+    configure(&server, "maxMessageSize", "1000").await;
+    rocketmq.sink(spec).await.expect("a second sink");
     let large = Outgoing { body: vec![0; 1_001].into(), ..Outgoing::default() };
-    let error = rocketmq.sink(spec).await.expect("a sink").check(&large).unwrap_err();
+    let error = sink.check(&large).unwrap_err();
     assert!(error.to_string().contains("limit 1000"), "{error}");
     configure(&server, "maxMessageSize", &(4 << 20).to_string()).await;
     ours.assert_decides("what the host creates", WORKS).await;

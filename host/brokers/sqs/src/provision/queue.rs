@@ -104,7 +104,7 @@ impl<'a> Admin<'a> {
         }
 
         // SQS needs about a second until it shows a new queue. The caller tries again later.
-        let text = "the new queue isn't visible yet";
+        let text = "the new queue isn't visible yet; if that lasts, allow sqs:GetQueueUrl";
         let queue = self.find_queue(name).await?;
         queue.map(Some).ok_or_else(|| self.error_of("CreateQueue")(CallError::unavailable(text)))
     }

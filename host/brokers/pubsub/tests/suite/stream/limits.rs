@@ -52,6 +52,20 @@ async fn deferred_messages_do_not_stop_the_others() {
 }
 
 #[tokio::test]
+async fn messages_that_arrive_behind_a_deferred_one_do_not_stop_other_keys() {
+    let server = ScriptedServer::start().await;
+    server.shared.model().has_flow_control = true;
+    let reader = Reader::new(&server.endpoint(), |spec| spec.ordered = true).await;
+    server.publish("hot", &["bad"]);
+    reader.release(vec![reader.receive_one().await], S(600)).await;
+
+    server.publish("hot", &["bad follower"; 20]);
+    server.publish("other", &["good"]);
+
+    handle(&reader, 1).await;
+}
+
+#[tokio::test]
 async fn a_full_buffer_delivers_again_after_an_outage_although_there_is_no_stream() {
     let server = ScriptedServer::start().await;
     let reader =
