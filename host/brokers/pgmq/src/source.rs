@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use parking_lot::Mutex;
 use pumphouse_broker_common::{ErrorKind, extend_by_release};
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
@@ -26,6 +27,10 @@ pub(crate) const SYSTEM: &str = "pgmq";
 /// The pause between two empty polls doubles from the minimum to the maximum.
 const MIN_PAUSE: Duration = Duration::from_millis(10);
 const MAX_PAUSE: Duration = Duration::from_millis(250);
+/// The pause in a quiet queue is at least this part of the time since its last message, up to
+/// `MAX_QUIET_PAUSE`. So it exceeds `MAX_PAUSE` after 15 seconds, and stops growing after two minutes.
+const QUIET_DIVISOR: u32 = 60;
+const MAX_QUIET_PAUSE: Duration = Duration::from_secs(2);
 
 /// The order in which a source delivers messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,11 +77,19 @@ pub(crate) struct PgmqSource {
     rows: RowReader,
     clock: Arc<dyn Clock>,
     state: watch::Sender<State>,
+    /// When a poll last found a message, or when the source was opened.
+    last_found: Mutex<Instant>,
 }
 
 impl PgmqSource {
     pub(crate) fn new(queue: Queue, rows: RowReader, clock: Arc<dyn Clock>) -> Self {
-        Self { queue, rows, clock, state: watch::Sender::default() }
+        Self {
+            queue,
+            rows,
+            clock,
+            state: watch::Sender::default(),
+            last_found: Mutex::new(Instant::now()),
+        }
     }
 
     async fn long_poll(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, CallError> {
@@ -92,6 +105,9 @@ impl PgmqSource {
 
             let started = Instant::now();
             let deliveries = self.poll(request).await?;
+            if !deliveries.is_empty() {
+                *self.last_found.lock() = started;
+            }
             let left = deadline.saturating_duration_since(Instant::now());
             if !deliveries.is_empty() || left.is_zero() || state.is_interrupted {
                 return Ok(deliveries);
@@ -99,7 +115,9 @@ impl PgmqSource {
 
             // Pause at least as long as the poll took, so that slow polls don't keep the server
             // busy all the time.
-            let _ = timeout(pause.max(started.elapsed()).min(left), changes.changed()).await;
+            let quiet_pause = quiet_pause(self.last_found.lock().elapsed());
+            let wait = pause.max(quiet_pause).max(started.elapsed());
+            let _ = timeout(wait.min(left), changes.changed()).await;
             if self.state.borrow().is_interrupted {
                 return Ok(Vec::new());
             }
@@ -231,6 +249,10 @@ impl Source for PgmqSource {
     fn set_paused(&self, is_paused: bool) {
         self.state.send_modify(|state| state.is_paused = is_paused);
     }
+}
+
+fn quiet_pause(quiet_for: Duration) -> Duration {
+    MAX_QUIET_PAUSE.min(quiet_for / QUIET_DIVISOR)
 }
 
 /// The `msg_id` in a receipt, which has the form `MSG_ID-TIME/READ_CT`.

@@ -1,4 +1,5 @@
-//! Creates counters and histograms in advance, so that recording an event needs no lock.
+//! Creates counters in advance, and histograms at their first value. After that, recording an event
+//! needs no lock.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -81,17 +82,20 @@ impl<'a> Scope<'a> {
         CounterVec(counters.collect())
     }
 
-    pub(super) fn histogram(&self, name: &str, help: &str, buckets: &'static Buckets) -> Histogram {
-        self.families.histogram(name, help, buckets).get_or_create_owned(&self.labels)
+    pub(super) fn histogram(
+        &self,
+        name: &str,
+        help: &str,
+        buckets: &'static Buckets,
+    ) -> LazyHistogram {
+        let family = self.families.histogram(name, help, buckets);
+        LazyHistogram { family, labels: self.labels.clone(), series: OnceLock::new() }
     }
 
     pub(super) fn timer(&self, name: &str, help: &str, error_types: &[&'static str]) -> Timer {
-        let family = self.families.histogram(name, help, &LATENCY);
         Timer {
-            success: family.get_or_create_owned(&self.labels),
+            success: self.histogram(name, help, &LATENCY),
             errors: error_types.iter().map(|error_type| (*error_type, OnceLock::new())).collect(),
-            labels: self.labels.clone(),
-            family,
         }
     }
 }
@@ -108,22 +112,42 @@ impl<const N: usize> CounterVec<N> {
     }
 }
 
-/// Records the duration of an operation, with a separate histogram for each type of error.
-pub(super) struct Timer {
-    success: Histogram,
-    /// Created on first use, because few subscriptions need them.
-    errors: Vec<(&'static str, OnceLock<Histogram>)>,
+/// Appears in the metrics with its first value. Each has about 18 series, and an idle subscription
+/// would have hundreds that are zero.
+pub(super) struct LazyHistogram {
+    series: OnceLock<Histogram>,
     family: HistogramFamily,
     labels: Labels,
+}
+
+impl LazyHistogram {
+    pub(super) fn observe(&self, value: u64) {
+        self.get().observe(value);
+    }
+
+    pub(super) fn observe_duration(&self, took: Duration) {
+        self.get().observe_duration(took);
+    }
+
+    fn get(&self) -> &Histogram {
+        self.series.get_or_init(|| self.family.get_or_create_owned(&self.labels))
+    }
+}
+
+/// Records the duration of an operation, with a separate histogram for each type of error.
+pub(super) struct Timer {
+    success: LazyHistogram,
+    /// Created on first use, because few subscriptions need them.
+    errors: Vec<(&'static str, OnceLock<Histogram>)>,
 }
 
 impl Timer {
     pub(super) fn observe(&self, took: Duration, error_type: Option<&str>) {
         let Some(error_type) = error_type else { return self.success.observe_duration(took) };
         let create = || {
-            let mut labels = self.labels.clone();
+            let mut labels = self.success.labels.clone();
             labels.push(("error_type", error_type.to_owned()));
-            self.family.get_or_create_owned(&labels)
+            self.success.family.get_or_create_owned(&labels)
         };
         if let Some((_, histogram)) = self.errors.iter().find(|(known, _)| *known == error_type) {
             histogram.get_or_init(create).observe_duration(took);

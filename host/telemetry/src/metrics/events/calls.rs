@@ -5,23 +5,23 @@ use pumphouse_contract::ports::Event;
 use pumphouse_contract::{CallUsage, FaultKind};
 
 use super::labels::Subscription;
-use crate::metrics::histogram::{BATCH_SIZES, COUNTS, Histogram, MEMORY, SHORT_LATENCY};
-use crate::metrics::series::{CounterVec, Scope, Timer};
+use crate::metrics::histogram::{BATCH_SIZES, COUNTS, MEMORY, SHORT_LATENCY};
+use crate::metrics::series::{CounterVec, LazyHistogram, Scope, Timer};
 
 const TRANSACTION_RESULTS: [&str; 4] = ["committed", "rolled-back", "conflict", "outage"];
 
 pub(super) struct CallMetrics {
-    delivery_count: Histogram,
+    delivery_count: LazyHistogram,
     dedup_hits: Counter,
     missing_keys: Counter,
 
     call_duration: Timer,
     faults: CounterVec<1>,
     aborted: Counter,
-    cpu_time: Histogram,
-    memory_peak: Histogram,
-    instantiation: Histogram,
-    batch_size: Histogram,
+    cpu_time: LazyHistogram,
+    memory_peak: LazyHistogram,
+    instantiation: LazyHistogram,
+    batch_size: LazyHistogram,
     failed_batches: Counter,
 
     published: Counter,
