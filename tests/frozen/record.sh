@@ -55,12 +55,13 @@ fill() {
     pumphouse publish orders --key k --header order=3 --body '{"do":"log","text":"done"}'
 }
 
+# Leaves out the processor time, which grows whenever a host starts.
 record_answers() {
     local letter
     letter=$(get /v1/dead-letters | jq -r '.entries[0].id')
-    for path in tokens "dead-letters/$letter" queues/{orders,dead}/messages \
+    for path in tokens 'usage?since=2000-01-01&until=2200-01-01' "dead-letters/$letter" queues/{orders,dead}/messages \
         handlers/acme/{deployed/{versions,settings,secrets},first/logs}; do
-        get "/v1/$path" | jq "{\"/v1/$path\": .}"
+        get "/v1/$path" | jq "{\"/v1/$path\": .} | del(.[].tenants[]?.cpu_seconds)"
     done | jq -s add > "$out/answers.json"
 }
 

@@ -17,7 +17,7 @@ use crate::access::{Access, caller};
 use crate::endpoints::sign_in::{self, Codes};
 use crate::endpoints::{
     dead_letters, deliveries, jobs, logs, queues, removal, status, tenants, test_messages,
-    timeline, tokens, values, versions,
+    timeline, tokens, usage, values, versions,
 };
 use crate::http::response::ApiError;
 use crate::http::ui;
@@ -37,6 +37,7 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .routes(routes!(timeline::read_timeline))
         .routes(routes!(tenants::list_tenants))
         .routes(routes!(tenants::get_tenant))
+        .routes(routes!(usage::read_usage))
         .routes(routes!(removal::erase_tenant))
         .routes(routes!(removal::reset_tenant))
         .routes(routes!(removal::restore_tenant))

@@ -157,6 +157,8 @@ fn share_of(usage: CallUsage, messages: u32) -> CallUsage {
         host_calls: usage.host_calls / u64::from(messages),
         bytes_in: usage.bytes_in / u64::from(messages),
         bytes_out: usage.bytes_out / u64::from(messages),
+        requests: usage.requests / u64::from(messages),
+        sent_bytes: usage.sent_bytes / u64::from(messages),
     }
 }
 

@@ -66,6 +66,7 @@ pub mod lambda;
 pub mod lease;
 pub mod message;
 pub mod message_memory;
+pub mod metering;
 pub mod names;
 pub mod network;
 pub mod observe;

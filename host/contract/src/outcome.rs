@@ -263,6 +263,10 @@ pub struct CallUsage {
     pub bytes_in: u64,
     /// Bytes that the guest sent: its answer, its log, and the arguments of host functions.
     pub bytes_out: u64,
+    /// HTTP requests that a grant has allowed.
+    pub requests: u64,
+    /// The part of `bytes_out` that went into HTTP requests and TCP connections.
+    pub sent_bytes: u64,
 }
 
 /// The result of a call and the resources that it used. `T` is the handler's answer: the outcome of

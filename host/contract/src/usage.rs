@@ -7,7 +7,8 @@ use std::time::Duration;
 use crate::isolation::{IsolationStatus, WorkerStatus};
 use crate::{BatchReport, CallUsage, FaultKind, Outcome};
 
-/// The resources that a tenant or a handler has used since the host started. All numbers only
+/// The resources that a tenant or a handler has used since the host started, or since the tenant was
+/// erased. All numbers only
 /// increase, except `instances` and `memory_recent_peak`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Usage {

@@ -51,6 +51,11 @@ pub(crate) struct Context {
 }
 
 impl Context {
+    /// The key of a monthly quota that the subscription's tenant has used up.
+    pub(crate) fn used_up_quota(&self) -> Option<&'static str> {
+        self.subscription.bindings.first()?.handler.used_up_quota()
+    }
+
     pub(crate) fn new(subscription: Subscription, carryover: Arc<Carryover>) -> Self {
         let subscription = Arc::new(subscription);
         let limits = Arc::new(Limits::new(&subscription));

@@ -119,6 +119,7 @@ impl Health {
             Condition::Running
             | Condition::Paused
             | Condition::Held
+            | Condition::OverQuota
             | Condition::Failing
             | Condition::Stalled => state.outages.is_empty(),
             Condition::Draining | Condition::Stopped => true,

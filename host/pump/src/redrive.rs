@@ -75,6 +75,9 @@ const OUTAGE: RedriveError = RedriveError::Unknown(
     "the subscription waits for a store, database or destination; the handler may have done its work; try again when `pumphouse status` shows no problem",
 );
 const BUSY: RedriveError = RedriveError::Host("the handler or the store is busy; try again");
+const OVER_QUOTA: RedriveError = RedriveError::Host(
+    "the tenant has used up a monthly quota; wait for the next month, or have the operator raise it",
+);
 const REMOVED: RedriveError = RedriveError::Host("its handler was removed from the subscription");
 const UNMATCHED: RedriveError = RedriveError::Host(
     "it matches the `when` of no handler; change the configuration, or discard it",
@@ -188,6 +191,9 @@ async fn redrive_to(
     let turn = timeout(time_limit, wait_for_turn(context, binding, message));
     let turn = context.signals.drain.run_until_cancelled(turn).await.ok_or(STOPPING)?;
     let (_place, mut slot) = turn.or(Err(BUSY))?;
+    if context.used_up_quota().is_some() {
+        return Err(OVER_QUOTA);
+    }
 
     let incoming = Incoming::redriven(&context.subscription, message);
     let recall = Recall::new(context.name(), &context.signals, &[]);

@@ -37,10 +37,18 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
     let Judgement { problem: verdict, mut notices, awaits_first_success, results } = judge(context);
     notices.extend(other_notices(context));
 
+    let quota = context.used_up_quota();
+    if let Some(key) = quota {
+        let detail =
+            "its messages wait until the month ends in UTC, or the operator raises the limit";
+        notices.insert(format!("has used up its tenant's limits.{key}"), detail.to_owned());
+    }
+
     let about = |handler: &str, text: &str| context.subscription.about(handler, text);
     let (condition, problem) = match context.health.status(about) {
         stopping @ (Condition::Draining | Condition::Stopped, _) => stopping,
         _ if context.signals.pause.is_paused() => (Condition::Paused, None),
+        _ if quota.is_some() => (Condition::OverQuota, None),
         (Condition::Running, _) => condition_while_running(context, verdict),
         (Condition::Starting, _) if is_first_receive_delayed(context) => {
             condition_while_running(context, verdict)
@@ -62,7 +70,8 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
         condition,
         problem,
         notices,
-        awaits_first_success: awaits_first_success && condition != Condition::Paused,
+        awaits_first_success: awaits_first_success
+            && !matches!(condition, Condition::Paused | Condition::OverQuota),
         results,
         in_flight: context.progress.in_flight(),
         oldest_in_progress: context.progress.oldest(context.now()),

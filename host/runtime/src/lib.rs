@@ -36,6 +36,7 @@
 //! | `services` | Collects what the API and the tasks share. |
 //! | `timeline` | Records the last hour. |
 //! | `subscriptions` | Starts the pumps, and knows which of them run or are paused. |
+//! | `metering` | Saves the tenants' usage, and keeps their quotas up to date. |
 //! | `handlers` | Gives each handler its code, its settings and its secrets. |
 //! | `tenant_data` | Keeps a copy of what tenants have put into the store. |
 //! | `connections` | Opens brokers and databases. |
@@ -46,6 +47,7 @@ mod connections;
 mod error;
 mod handlers;
 mod host;
+mod metering;
 mod services;
 mod state_folder;
 mod subscriptions;

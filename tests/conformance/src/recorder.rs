@@ -135,6 +135,10 @@ impl Handler for RecordingHandler {
     fn max_calls(&self) -> Option<usize> {
         self.inner.max_calls()
     }
+
+    fn used_up_quota(&self) -> Option<&'static str> {
+        self.inner.used_up_quota()
+    }
 }
 
 struct RecordingVersion {

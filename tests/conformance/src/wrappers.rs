@@ -34,6 +34,8 @@ pub(crate) struct Settled {
 struct Records {
     requests: Vec<ReceiveRequest>,
     deliveries: Vec<Delivery>,
+    /// How many of `requests` have ended.
+    ended_receives: usize,
     first_delivery_at: Option<Instant>,
     batches: Vec<usize>,
     tags: HashMap<Receipt, String>,
@@ -92,6 +94,11 @@ impl RecordingSource {
         self.records.lock().requests.clone()
     }
 
+    pub(crate) fn is_receiving(&self) -> bool {
+        let records = self.records.lock();
+        records.requests.len() > records.ended_receives
+    }
+
     pub(crate) fn deliveries(&self) -> Vec<Delivery> {
         self.records.lock().deliveries.clone()
     }
@@ -125,7 +132,9 @@ impl RecordingSource {
         request: ReceiveRequest,
     ) -> Result<Vec<Delivery>, ReceiveError> {
         self.records.lock().requests.push(request);
-        let mut received = self.stalls.watch(request.wait, self.inner.receive(request)).await?;
+        let received = self.stalls.watch(request.wait, self.inner.receive(request)).await;
+        self.records.lock().ended_receives += 1;
+        let mut received = received?;
         if received.is_empty() || decrement(&self.faults.drop_responses) {
             return Ok(Vec::new());
         }

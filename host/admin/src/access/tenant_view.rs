@@ -41,6 +41,7 @@ pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
         limits: all.limits.clone(),
         values: all.values.clone(),
         logs: all.logs.clone(),
+        usage: all.usage.clone(),
         deployments: all.deployments.clone(),
         test_messages: all.test_messages.clone(),
 

@@ -12,5 +12,6 @@ pub(crate) mod tenants;
 pub(crate) mod test_messages;
 pub(crate) mod timeline;
 pub(crate) mod tokens;
+pub(crate) mod usage;
 pub(crate) mod values;
 pub(crate) mod versions;

@@ -19,7 +19,7 @@ impl From<RemovalError> for ApiError {
     }
 }
 
-/// Erases the versions, settings, secrets, log lines and indexed dead letters of a removed tenant
+/// Erases the versions, settings, secrets, usage, log lines and indexed dead letters of a removed tenant
 #[utoipa::path(delete, path = "/v1/tenants/{name}/data",
     responses((status = NO_CONTENT, description = "Erased"), Problem))]
 pub(crate) async fn erase_tenant(

@@ -103,7 +103,7 @@ pub(crate) async fn get_handler(caller: Caller, Path(path): Path<(String, String
 }
 
 /// Returns one page of a sorted list, and the last name on it if more follow.
-fn paginate<T>(
+pub(super) fn paginate<T>(
     mut remaining: impl Iterator<Item = T>,
     limit: Option<usize>,
     name: impl Fn(&T) -> &String,

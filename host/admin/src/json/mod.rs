@@ -17,6 +17,7 @@ mod problem;
 mod status;
 pub(crate) mod strict;
 mod tenants;
+mod usage;
 mod workers;
 
 pub use attention::{AttentionItem, AttentionLevel};
@@ -35,4 +36,5 @@ pub use status::{
     UnreadQueue,
 };
 pub use tenants::{HandlerDetails, HandlerList, Tenant, TenantList, UsageJson};
+pub use usage::{PeriodUsage, TenantUsage};
 pub use workers::{FailedWorker, TenantShortage, WorkerReport};

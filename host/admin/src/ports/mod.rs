@@ -15,6 +15,7 @@ use pumphouse_contract::ports::{
 use pumphouse_store::dead_letters::DeadLetters;
 use pumphouse_store::logs::Logs;
 use pumphouse_store::tokens::{SignInCodes, Tokens};
+use pumphouse_store::usage::DailyUsage;
 use tokio::sync::watch;
 
 pub use self::deployments::{
@@ -51,6 +52,8 @@ pub struct AdminPorts {
     pub deployments: Arc<dyn Deployments>,
     /// The tenants and their usage.
     pub tenants: Arc<dyn Tenants>,
+    /// What the tenants have used on all hosts.
+    pub usage: Arc<dyn DailyUsage>,
     /// Resets, restores and erases tenants.
     pub tenant_lifecycle: Arc<dyn TenantLifecycle>,
     /// The current limits and grants of tenants and handlers.

@@ -22,6 +22,7 @@ use pumphouse_admin::{
 use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::canary::CanaryPlan;
 use pumphouse_contract::isolation::{Isolation, IsolationStatus, WorkerStatus};
+use pumphouse_contract::metering::Metered;
 use pumphouse_contract::ports::{
     Actor, BoxFuture, Deliveries, EffectiveConcurrency, EffectiveHandler, EffectiveLimits,
     EffectiveTenant, HandlerStatus, Handlers, SubscriptionStatus, Subscriptions, TenantStatus,
@@ -34,6 +35,7 @@ use pumphouse_store::dead_letters::{
 };
 use pumphouse_store::logs::{Logs, StoredLine};
 use pumphouse_store::tokens::{Token, Tokens};
+use pumphouse_store::usage::{DailyUsage, UsageBatch, UsageQuery};
 use pumphouse_store::versions::{History, HistoryEntry};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -287,6 +289,20 @@ impl Logs for FakeHost {
     }
 }
 
+impl DailyUsage for FakeHost {
+    fn add(&self, _: UsageBatch) -> StoreResult<'_, ()> {
+        Box::pin(pending())
+    }
+
+    fn sum(&self, _: UsageQuery) -> StoreResult<'_, Vec<(String, Metered)>> {
+        Box::pin(pending())
+    }
+
+    fn erase_tenant(&self, _: String) -> StoreResult<'_, bool> {
+        Box::pin(pending())
+    }
+}
+
 /// A stub. The end-to-end tests cover resetting, restoring and erasing tenants.
 impl TenantLifecycle for FakeHost {
     fn is_suspended(&self, _: &str) -> bool {
@@ -377,6 +393,7 @@ impl Admin {
             handlers: host.clone(),
             tenants: host.clone(),
             tenant_lifecycle: host.clone(),
+            usage: host.clone(),
             limits: host.clone(),
             values: host.clone(),
             logs: host.clone(),

@@ -18,6 +18,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
 use pumphouse_contract::Timestamp;
+use pumphouse_contract::metering::Day;
 
 pub(crate) use self::help::parse;
 pub(crate) use self::host::{
@@ -263,6 +264,8 @@ pub(crate) struct Tenants {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TenantCommand {
+    /// Show what each tenant has used in this month or another period, on all hosts
+    Usage(TenantUsage),
     /// End a tenant's workers and delete its compiled code, on all hosts
     ///
     /// Use it if a handler may have escaped from the sandbox, after you deploy a safe version.
@@ -279,7 +282,7 @@ pub(crate) enum TenantCommand {
         /// The tenant's name
         tenant: String,
     },
-    /// Permanently erase a removed tenant's versions, settings, secrets, logs and indexed dead letters
+    /// Permanently erase a removed tenant's versions, settings, secrets, usage, logs and dead letters
     ///
     /// First remove the tenant from the configuration of every host. This deletes the dead letters
     /// that the store keeps for it. Messages in a broker's queues stay.
@@ -287,6 +290,22 @@ pub(crate) enum TenantCommand {
         /// The tenant's name
         tenant: String,
     },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct TenantUsage {
+    /// Show only this tenant
+    #[arg(long, value_name = "NAME")]
+    pub(crate) tenant: Option<String>,
+    /// The first day in UTC, such as 2027-01-01 [default: the first of this month]
+    #[arg(long, value_name = "DAY")]
+    pub(crate) since: Option<Day>,
+    /// The day after the last one [default: all days until now]
+    #[arg(long, value_name = "DAY")]
+    pub(crate) until: Option<Day>,
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
 }
 
 #[derive(Debug, Args)]

@@ -19,6 +19,7 @@ pub(crate) mod test;
 mod timeline;
 pub(crate) mod tokens;
 pub(crate) mod ui;
+mod usage;
 pub(crate) mod values;
 pub(crate) mod versions;
 

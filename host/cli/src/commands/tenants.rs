@@ -7,7 +7,8 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 use ureq::http::Method;
 
-use crate::args::{TenantCommand, Tenants};
+use super::usage;
+use crate::args::{TenantCommand, TenantUsage, Tenants};
 use crate::exit::{Exit, print};
 use crate::output::render::{escape, size};
 use crate::output::table::{Column, table};
@@ -21,6 +22,14 @@ pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
     let client = Client::find(&arguments.host)?;
     match &arguments.command {
         None => return show_usage(&client, arguments),
+        Some(TenantCommand::Usage(own)) => {
+            // Both options can also stand before the word `usage`.
+            let tenant = own.tenant.clone().or_else(|| arguments.tenant.clone());
+            usage::show(
+                &client,
+                &TenantUsage { tenant, json: own.json || arguments.json, ..*own },
+            )?;
+        }
         Some(TenantCommand::Reset { tenant }) => reset(&client, tenant)?,
         Some(TenantCommand::Restore { tenant }) => {
             client.send(Method::POST, &format!("/v1/tenants/{}/restore", encode(tenant)))?;
@@ -75,7 +84,9 @@ fn show_usage(client: &Client, arguments: &Tenants) -> Result<Exit> {
     print(table(&columns, &rows));
 
     if is_shared(client)? {
-        print(format!("\nThis is the usage on this host only.\n{LIMITS_NOTE}"));
+        print(format!(
+            "\nThis is the usage on this host only. `pumphouse tenants usage` adds up all hosts.\n{LIMITS_NOTE}"
+        ));
     }
     Ok(Exit::Done)
 }

@@ -156,7 +156,7 @@ fn index_tenants(config: &Config) -> BTreeMap<&String, impl PartialEq> {
     config
         .tenants
         .iter()
-        .map(|(name, it)| (name, (it.limits, it.messages_rate, it.storage)))
+        .map(|(name, it)| (name, (it.limits, it.messages_rate, it.storage, it.monthly)))
         .collect()
 }
 

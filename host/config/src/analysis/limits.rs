@@ -1,6 +1,7 @@
 //! The effective limits of tenants and handlers, for `check` and the admin API.
 
 use pumphouse_contract::effective_limits::{EffectiveHandler, EffectiveTenant, Limit};
+use pumphouse_contract::metering::Metered;
 use pumphouse_reader::units::{format_duration, format_size};
 
 use crate::sections::root::Config;
@@ -10,20 +11,21 @@ impl Config {
     /// The effective limits of a tenant. None if it isn't in the configuration.
     #[must_use]
     pub fn effective_tenant(&self, name: &str) -> Option<EffectiveTenant> {
-        let Tenant { limits, messages_rate, storage, .. } = self.tenants.get(name)?;
+        let Tenant { limits, messages_rate, storage, monthly, .. } = self.tenants.get(name)?;
         let prefix = format!("{name}/");
         let handlers = self.handlers.range(prefix.clone()..);
+        let limits = [
+            ("concurrency", self.tenant_concurrency(name).to_string()),
+            ("weight", limits.weight.to_string()),
+            ("max_running", limits.max_running.to_string()),
+            ("messages_rate", messages_rate.map_or_else(none, |rate| rate.to_string())),
+            ("log_rate", format!("{}/s", format_size(limits.log_bytes_per_second))),
+            ("storage", format_size(*storage)),
+        ];
         Some(EffectiveTenant {
             name: name.to_owned(),
             handlers: handlers.take_while(|(name, _)| name.starts_with(&prefix)).count(),
-            limits: vec![
-                ("concurrency", self.tenant_concurrency(name).to_string()),
-                ("weight", limits.weight.to_string()),
-                ("max_running", limits.max_running.to_string()),
-                ("messages_rate", messages_rate.map_or_else(none, |rate| rate.to_string())),
-                ("log_rate", format!("{}/s", format_size(limits.log_bytes_per_second))),
-                ("storage", format_size(*storage)),
-            ],
+            limits: limits.into_iter().chain(list_quota(*monthly)).collect(),
         })
     }
 
@@ -51,6 +53,19 @@ impl Config {
 
 fn none() -> String {
     "none".to_owned()
+}
+
+/// Only the parts that the file sets.
+fn list_quota(quota: Metered) -> impl Iterator<Item = Limit> {
+    let texts = [
+        quota.calls.to_string(),
+        format_duration(quota.cpu()),
+        quota.requests.to_string(),
+        format_size(quota.sent_bytes),
+        format_size(quota.published_bytes),
+    ];
+    let parts = Metered::KEYS.into_iter().zip(texts).zip(quota.to_array());
+    parts.filter(|(_, max)| *max != u64::MAX).map(|(limit, _)| limit)
 }
 
 fn list_limits(handler: &HandlerConfig) -> Vec<Limit> {

@@ -7,6 +7,7 @@ use pumphouse_broker_common::Endpoint;
 use pumphouse_contract::TextError;
 use pumphouse_contract::http_rule::{HttpHost, HttpRule};
 use pumphouse_contract::lambda::LambdaTrigger;
+use pumphouse_contract::metering::{Metered, micros};
 use pumphouse_contract::network::is_metadata_host;
 use pumphouse_contract::ports::TransactionMode;
 use pumphouse_contract::settings::{Limits, Rate, TenantLimits};
@@ -14,7 +15,7 @@ use pumphouse_contract::tcp_rule::TcpRule;
 use pumphouse_reader::parser::{
     as_strings, boolean, duration, integer, one_of, path, rate, size, string,
 };
-use pumphouse_reader::units::{GIB, HOUR, KIB, MILLISECOND, format_duration};
+use pumphouse_reader::units::{DAY, GIB, HOUR, KIB, MILLISECOND, SECOND, format_duration};
 use pumphouse_reader::{Code, Problem, Report, join, nearest};
 use pumphouse_reader::{Parser, Table};
 use pumphouse_reader::{Secret, Setting};
@@ -35,6 +36,8 @@ pub struct Tenant {
     pub messages_rate: Option<Rate>,
     /// `storage`: the bytes that the uploaded versions of all its handlers may take in the store.
     pub storage: u64,
+    /// `monthly`: its quota, for all hosts together.
+    pub monthly: Metered,
 }
 
 impl Tenant {
@@ -55,8 +58,18 @@ impl Tenant {
             },
             messages_rate: table.optional("messages_rate", rate()),
             storage: table.optional("storage", size(KIB..=1024 * GIB)).unwrap_or(GIB),
+            monthly: read_quota(&table.table("monthly")),
         }
     }
+}
+
+fn read_quota(table: &Table<'_>) -> Metered {
+    let count = |key| table.optional(key, integer(1..=1_000_000_000_000));
+    let bytes = |key| table.optional(key, size(KIB..=1_000_000 * GIB));
+    let cpu = |key| table.optional(key, duration(SECOND..=100_000 * DAY)).map(micros);
+
+    let limits = [count("calls"), cpu("cpu"), count("requests"), bytes("sent"), bytes("published")];
+    Metered::from_array(limits.map(|limit| limit.unwrap_or(u64::MAX)))
 }
 
 /// Reads the limits that both tenants and handlers have.

@@ -49,6 +49,7 @@ max_running = 2
 log_rate = "64KiB"
 storage = "2GiB"
 messages_rate = 50
+monthly = { calls = 1_000_000, cpu = "1h", requests = 7, sent = "1GiB", published = "2KiB" }
 cpu = "1s"
 
 [tenants.acme.handlers.orders]
@@ -74,6 +75,8 @@ fn every_key_of_tenants_is_read() {
         TenantLimits { weight: 300, max_running: 2, log_bytes_per_second: 65_536, instances: None };
     assert_eq!(config.tenants["acme"].messages_rate, Some(Rate::PerSecond(50)));
     assert_eq!(config.tenants["acme"].storage, 2 << 30);
+    let monthly = config.tenants["acme"].monthly.to_array();
+    assert_eq!(monthly, [1_000_000, 3_600_000_000, 7, 1 << 30, 2_048]);
     assert_eq!(config.tenants["acme"].limits, limits);
     let handler = &config.handlers["acme/orders"];
     assert_eq!((handler.limits.cpu, handler.reuse_instances), (Some(SECONDS(1)), Some(true)));

@@ -41,6 +41,8 @@ pub enum Condition {
     Paused,
     /// The handler has asked for a hold: no call starts until it ends.
     Held,
+    /// Its tenant has used up a monthly quota, so its messages wait at the broker.
+    OverQuota,
     /// None of its handlers has a version yet, so its messages wait for a deployment.
     Undeployed,
     /// Most of the recent messages of one of its handlers have failed.
@@ -65,6 +67,7 @@ impl Condition {
             Self::Running => "running",
             Self::Paused => "paused",
             Self::Held => "held",
+            Self::OverQuota => "over-quota",
             Self::Undeployed => "undeployed",
             Self::Failing => "failing",
             Self::Stalled => "stalled",
@@ -135,7 +138,11 @@ impl SubscriptionStatus {
     pub fn is_healthy(&self) -> bool {
         matches!(
             self.condition,
-            Condition::Running | Condition::Paused | Condition::Held | Condition::Undeployed
+            Condition::Running
+                | Condition::Paused
+                | Condition::Held
+                | Condition::OverQuota
+                | Condition::Undeployed
         ) && self.problem.is_none()
     }
 

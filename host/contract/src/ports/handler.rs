@@ -183,6 +183,15 @@ pub trait Handler: Send + Sync {
         Box::pin(std::future::ready(None))
     }
 
+    /// The key below `limits` of a monthly quota that the tenant has used up. Its subscriptions then
+    /// receive and redrive nothing (C-21).
+    fn used_up_quota(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// Adds a message that a destination has confirmed to the tenant's usage.
+    fn count_published(&self, _body_bytes: usize) {}
+
     /// Waits until the tenant has memory for this many bytes of data outside a running call, such
     /// as stored messages that must be published again. Returns the counter for that data, or
     /// `None` if the tenant's memory isn't limited. Cancel-safe.

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use pumphouse_contract::ports::{Event, Observer, ProcessSpan, PublishError};
+use pumphouse_contract::ports::{Event, Handler, Observer, ProcessSpan, PublishError};
 use pumphouse_contract::{Message, TextError, text_error};
 use tokio::time::sleep;
 
@@ -32,6 +32,8 @@ pub(super) enum PublishFailure {
 /// Publishes to the handler's granted destinations, if it has any, and tracks their outages.
 pub(super) struct Publisher {
     handler: Arc<str>,
+    /// Counts the usage of its tenant.
+    meter: Arc<dyn Handler>,
     observer: Arc<dyn Observer>,
     destinations: Arc<NamedSinks>,
     /// `subscription/handler`. It goes into each `idempotency-key`, so that different subscriptions
@@ -55,6 +57,7 @@ impl Publisher {
         Self {
             scope: format!("{}/{handler}", first_name.unwrap_or(&subscription.name)),
             handler,
+            meter: binding.handler.clone(),
             observer: binding.observer.clone(),
             destinations: Arc::new(binding.grants.destinations.clone()),
             health: health.clone(),
@@ -133,6 +136,7 @@ impl Publisher {
         });
 
         let Err(error) = result else {
+            self.meter.count_published(addressed.message.body.len());
             self.new_destinations.lock().remove(destination);
             self.end_outage(&addressed.destination);
             return Ok(());

@@ -23,6 +23,7 @@ use crate::context::Context;
 use crate::health::{Dependency, OUTAGE_RETRY_DELAY};
 use crate::limits::Slot;
 use crate::process::schedule;
+use crate::record::log;
 use crate::settings::Subscription;
 
 /// The usual maximum of concurrent receives, each of which has its own loop. It is enough to hide
@@ -39,6 +40,8 @@ const RATE_WINDOW: Duration = Duration::from_millis(100);
 /// The minimum time between two probes. It gives the first probe's removal time to succeed or fail
 /// before the next probe is received.
 const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(200);
+/// How often to check whether a used-up quota has room again.
+const QUOTA_INTERVAL: Duration = Duration::from_secs(1);
 /// The delays between failed receives.
 const RECEIVE_BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(200),
@@ -67,11 +70,18 @@ pub(crate) struct Receiver {
     capacity: Capacity,
     /// Held by the receive that waits for the next probe.
     probe_lock: Mutex<()>,
+    /// Held by the receive that waits for the tenant's quota.
+    quota_lock: Mutex<()>,
 }
 
 impl Receiver {
     pub(crate) fn new(context: Arc<Context>) -> Self {
-        Self { capacity: Capacity::new(context.clone()), context, probe_lock: Mutex::default() }
+        Self {
+            capacity: Capacity::new(context.clone()),
+            context,
+            probe_lock: Mutex::default(),
+            quota_lock: Mutex::default(),
+        }
     }
 
     /// The number of concurrent receives that the current limits need.
@@ -118,6 +128,7 @@ impl Receiver {
         loop {
             pause.wait_until_resumed().await;
             hold.wait_until_over().await;
+            self.wait_for_quota().await;
             self.wait_for_dependencies().await;
 
             let probe = self.wait_for_probe().await;
@@ -127,11 +138,37 @@ impl Receiver {
             }
 
             // While we waited, a pause, a hold (a timed stop that a handler asks for) or an outage
-            // may have begun, or the pump may have slowed down. If so, start again.
-            let may_receive = !pause.is_paused() && !hold.is_active() && !health.has_outage();
+            // may have begun, the quota may be used up, or the pump may have slowed down. If so,
+            // start again.
+            let may_receive = !pause.is_paused()
+                && !hold.is_active()
+                && !health.has_outage()
+                && self.context.used_up_quota().is_none();
             if may_receive && (probe.is_some() || !self.is_slowed_down()) {
                 return ReceivePermit { reservation, probe };
             }
+        }
+    }
+
+    /// Waits while the tenant's quota is used up (C-21). That can take weeks, so the source is paused
+    /// meanwhile, and keeps no messages that the broker has pushed.
+    async fn wait_for_quota(&self) {
+        let Context { subscription, signals, health, .. } = &*self.context;
+        let Some(limit) = self.context.used_up_quota() else { return };
+        // One receive is enough to watch the quota.
+        let _watching = self.quota_lock.lock().await;
+        if self.context.used_up_quota().is_none() || signals.pause.is_paused() {
+            return;
+        }
+
+        log::quota_used_up(self.context.name(), limit);
+        subscription.source.set_paused(true);
+        while self.context.used_up_quota().is_some() && !signals.pause.is_paused() {
+            sleep(QUOTA_INTERVAL).await;
+            health.pause_ended(self.context.now());
+        }
+        if !signals.pause.is_paused() {
+            subscription.source.set_paused(false);
         }
     }
 

@@ -274,3 +274,11 @@ pub(crate) fn shutdown_timed_out(subscription: &str, messages: &[Arc<Message>], 
         "shutdown timed out; unsettled messages will be delivered again"
     );
 }
+
+pub(crate) fn quota_used_up(subscription: &str, limit: &str) {
+    tracing::warn!(
+        subscription,
+        limit,
+        "the tenant's quota is used up: messages wait at the broker"
+    );
+}

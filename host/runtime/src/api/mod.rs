@@ -119,6 +119,7 @@ impl AdminListener {
             handlers: Arc::new(services.sandbox.clone()),
             deployments: deployer.clone(),
             tenants: Arc::new(services.sandbox.clone()),
+            usage: services.store.usage.clone(),
             limits: registry.clone(),
             values: Arc::new(ValuesApi::new(services.clone(), deployer)),
             logs: Arc::new(FlushedLogs {

@@ -24,6 +24,7 @@ use crate::connections::databases::DatabasePools;
 use crate::connections::open::open_all;
 use crate::error::{Error, Result};
 use crate::handlers::{self, HandlerLoader, ManagedHandlers};
+use crate::metering::Metering;
 use crate::services::{Services, report};
 use crate::state_folder::last_known::LastKnownFile;
 use crate::state_folder::lock::StateLock;
@@ -32,8 +33,8 @@ use crate::subscriptions::factory::{Customize, PumpFactory};
 use crate::subscriptions::membership::Membership;
 use crate::subscriptions::pauses::KnownPauses;
 use crate::subscriptions::registry::{CollectCounts, Registry};
-use crate::tasks::cluster;
 use crate::tasks::removal::TenantRemoval;
+use crate::tasks::{cluster, metering};
 use crate::tenant_data::TenantData;
 use crate::timeline::HostTimeline;
 use crate::watch::SCAN_INTERVAL;
@@ -263,11 +264,14 @@ impl Builder {
             suspect_lock: Arc::default(),
             warned_uncounted: Default::default(),
         });
+        let metering =
+            Metering::new(store.usage.clone(), sandbox.clone(), tenant_data.clone(), clock.clone());
         let services = Services {
             clock,
             store,
             sandbox,
             tenant_data,
+            metering: Arc::new(metering),
             loader,
             registry,
             pumps,
@@ -280,6 +284,7 @@ impl Builder {
         cluster::join(&services).await;
         let removal = Arc::new(TenantRemoval::new(services.clone(), last_known));
         removal.apply_configuration().await;
+        metering::load(&services).await;
         services.pumps.start_all(attempts);
         services.registry.warn_about_unread_queues();
 

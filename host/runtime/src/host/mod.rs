@@ -27,14 +27,14 @@ use crate::services::Services;
 use crate::state_folder::lock::StateLock;
 use crate::subscriptions::subscription::SubscriptionState;
 use crate::tasks::removal::TenantRemoval;
-use crate::tasks::{cluster, concurrency, handlers, judge, logs, usage};
+use crate::tasks::{cluster, concurrency, handlers, judge, logs, metering, usage};
 use crate::timeline;
 
 /// How often to check that the state directory is still in place.
 const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a stopping host waits for its background tasks: the admin API, and the writes of the
-/// last log lines and of the timeline's last minute. The wait for the workers to end has the same
-/// limit.
+/// last log lines, the last usage and the timeline's last minute. The wait for the workers to end
+/// has the same limit.
 const TASK_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a step of the shutdown may take before the host logs what it waits for, and how often
 /// the host repeats that log line.
@@ -82,6 +82,7 @@ impl Host {
             stopped.clone(),
         ));
         tasks.spawn(usage::log(services.sandbox.clone(), stopped.clone()));
+        tasks.spawn(metering::run(services.clone(), stopped.clone()));
         tasks.spawn(logs::run(services.clone(), stopped.clone()));
         tasks.spawn(timeline::run(services.timeline.clone(), registry.clone(), stopped.clone()));
         tasks.spawn(cluster::run(services.clone(), stopped.clone()));

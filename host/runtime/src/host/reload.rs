@@ -174,6 +174,7 @@ fn apply(
     log_grant_changes(&changes.handlers, &old.config, &new.config);
     cancel_revoked_last_calls(&changes.handlers, &old, &new.config);
     registry.set_active(new);
+    services.metering.collect(&registry.active().config);
     // Secrets may have changed while the new handlers were loaded.
     services.update_handlers();
     services.pumps.start_all(attempts);

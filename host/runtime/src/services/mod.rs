@@ -12,6 +12,7 @@ use pumphouse_store::Store;
 
 use self::log_flush::LogFlush;
 use crate::handlers::{HandlerLoader, ManagedHandler};
+use crate::metering::Metering;
 use crate::subscriptions::factory::PumpFactory;
 use crate::subscriptions::membership::Membership;
 use crate::subscriptions::registry::Registry;
@@ -25,6 +26,7 @@ pub(crate) struct Services {
     pub(crate) store: Store,
     pub(crate) sandbox: Sandbox,
     pub(crate) tenant_data: Arc<TenantData>,
+    pub(crate) metering: Arc<Metering>,
     pub(crate) loader: Arc<HandlerLoader>,
     pub(crate) registry: Arc<Registry>,
     pub(crate) pumps: Arc<PumpFactory>,

@@ -6,5 +6,6 @@ mod handler_removal;
 pub(crate) mod handlers;
 pub(crate) mod judge;
 pub(crate) mod logs;
+pub(crate) mod metering;
 pub(crate) mod removal;
 pub(crate) mod usage;

@@ -221,6 +221,7 @@ impl TenantRemoval {
         let had_queues = self.empty_queues(tenant).await? || had_unsent;
         let had_letters = store.dead_letters.erase_tenant(tenant.to_owned()).await?;
         store.dead_letters.erase_deleted().await?;
+        let had_usage = store.usage.erase_tenant(tenant.to_owned()).await?;
 
         // A concurrent `reconcile` could suspend the tenant again.
         let _deciding = self.deciding.lock().await;
@@ -229,7 +230,8 @@ impl TenantRemoval {
         let had_histories = tenant_data.histories.erase_tenant(tenant).await?;
         let had_secrets = tenant_data.secrets.erase_tenant(tenant).await?;
         self.end_suspension(tenant).await?;
-        Ok(had_lines || had_queues || had_letters || had_tokens || had_histories || had_secrets)
+        let had_messages = had_queues || had_letters;
+        Ok(had_lines || had_messages || had_usage || had_tokens || had_histories || had_secrets)
     }
 
     async fn end_suspension(&self, tenant: &str) -> Result<(), StoreError> {

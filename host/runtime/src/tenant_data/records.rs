@@ -69,6 +69,11 @@ impl KnownRecords {
         self.last_known.read(|known| known.tenant_records.get(tenant)?.suspension)
     }
 
+    /// See [`TenantRecord::id`].
+    pub(crate) fn id(&self, tenant: &str) -> i64 {
+        self.last_known.read(|known| known.tenant_records.get(tenant).map_or(0, |it| it.id))
+    }
+
     pub(crate) fn suspended_tenants(&self) -> impl Iterator<Item = String> {
         let records = self.all().into_iter();
         records.filter(|(_, record)| record.suspension.is_some()).map(|(tenant, _)| tenant)

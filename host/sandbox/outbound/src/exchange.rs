@@ -223,6 +223,7 @@ impl Exchange<'_> {
         // would assume that no body follows, and would read the body as the next request.
         head.headers.remove(EXPECT);
 
+        self.call.traffic.add_request();
         self.call.traffic.add_sent(header_size(&head.headers) + head.uri.path().len());
         Ok(())
     }

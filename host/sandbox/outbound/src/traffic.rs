@@ -4,14 +4,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use http::HeaderMap;
 
-/// Counts the bytes that one call sent and received.
+/// Counts the requests of one call, and the bytes that it sent and received.
 #[derive(Debug, Default)]
 pub(crate) struct Traffic {
+    requests: AtomicU64,
     sent: AtomicU64,
     received: AtomicU64,
 }
 
 impl Traffic {
+    pub(crate) fn add_request(&self) {
+        self.requests.fetch_add(1, Ordering::Relaxed);
+    }
+
     pub(crate) fn add_sent(&self, bytes: usize) {
         self.sent.fetch_add(bytes as u64, Ordering::Relaxed);
     }
@@ -21,8 +26,13 @@ impl Traffic {
     }
 
     pub(crate) fn reset(&self) {
+        self.requests.store(0, Ordering::Relaxed);
         self.sent.store(0, Ordering::Relaxed);
         self.received.store(0, Ordering::Relaxed);
+    }
+
+    pub(crate) fn requests(&self) -> u64 {
+        self.requests.load(Ordering::Relaxed)
     }
 
     pub(crate) fn sent(&self) -> u64 {

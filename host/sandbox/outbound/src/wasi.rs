@@ -104,6 +104,11 @@ impl HttpState {
         fetch::fetch(&self.hooks.call, request, max_memory).await
     }
 
+    /// How many requests this call has begun to send.
+    pub fn requests(&self) -> u64 {
+        self.hooks.call.traffic.requests()
+    }
+
     /// The bytes that this call's requests have sent.
     pub fn bytes_sent(&self) -> u64 {
         self.hooks.call.traffic.sent()

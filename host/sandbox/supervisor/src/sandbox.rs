@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_contract::isolation::{IsolationStatus, Shortage};
+use pumphouse_contract::metering::Metered;
 use pumphouse_contract::ports::{HandlerStatus, Handlers, TenantStatus, Tenants};
 use pumphouse_protocol::LinkedWorker;
 use pumphouse_protocol::common::spawn_thread;
@@ -132,6 +133,31 @@ impl Sandbox {
         let mut tenants = self.shared.resources.tenants.status();
         tenants.iter_mut().for_each(|status| self.shared.resources.workers.add_status(status));
         tenants
+    }
+
+    /// Takes what each tenant has used since the last call. Omits those that have used nothing.
+    #[must_use]
+    pub fn take_metered(&self) -> Vec<(String, Metered)> {
+        let all = self.shared.resources.tenants.all().into_iter();
+        let used = all.map(|tenant| (tenant.meter.take(), tenant));
+        let used = used.filter(|(used, _)| *used != Metered::default());
+        used.map(|(used, tenant)| (tenant.name.to_string(), used)).collect()
+    }
+
+    /// Sets what a tenant may use in a month.
+    pub fn set_quota(&self, tenant: &str, quota: Metered) {
+        self.shared.resources.tenants.get_or_create(tenant).meter.set_quota(quota);
+    }
+
+    /// Sets what a tenant has used in this month on all hosts, apart from what
+    /// [`Self::take_metered`] hasn't returned yet.
+    pub fn set_month(&self, tenant: &str, used: Metered) {
+        self.shared.resources.tenants.get_or_create(tenant).meter.set_month(used);
+    }
+
+    /// Forgets a tenant's usage and its quota, because another tenant has got the name.
+    pub fn forget_usage(&self, tenant: &str) {
+        self.shared.resources.tenants.get_or_create(tenant).forget_usage();
     }
 
     /// Starts and ends one worker, to learn which parts of its confinement this system allows.

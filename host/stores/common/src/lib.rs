@@ -1,7 +1,7 @@
 //! The store: what a host remembers, apart from the messages at its brokers.
 //!
 //! A single host keeps it in SQLite. Several hosts share it in PostgreSQL, and coordinate only
-//! through it. All times come from the store's clock, never from a host's.
+//! through it. All times come from the store's clock, except the days of [`usage`].
 //!
 //! This crate has the traits that both stores implement, and their records. [`Store`] lists the
 //! parts. Each part has a module here, except `keys` and `binding_states`. Their traits are in
@@ -22,6 +22,7 @@ pub mod tenants;
 pub mod timeline;
 pub mod tokens;
 pub mod unsent;
+pub mod usage;
 pub mod versions;
 
 use std::sync::Arc;
@@ -40,6 +41,7 @@ use crate::secrets::Secrets;
 use crate::tenants::TenantRecords;
 use crate::timeline::Timeline;
 use crate::tokens::Tokens;
+use crate::usage::DailyUsage;
 use crate::versions::Versions;
 
 /// The parts of a store.
@@ -72,6 +74,8 @@ pub struct Store {
     pub logs: Arc<dyn Logs>,
     /// The outcomes and queue lengths of the last hour, minute by minute, for charts.
     pub timeline: Arc<dyn Timeline>,
+    /// What the tenants have used, day by day.
+    pub usage: Arc<dyn DailyUsage>,
     /// The versions that tenants have uploaded, and the settings that they have set.
     pub versions: Arc<dyn Versions>,
     /// The other hosts. `None` if the store can't be shared.

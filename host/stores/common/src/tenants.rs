@@ -17,6 +17,10 @@ pub struct TenantRecord {
     /// Identifies the tenant's latest reset, which erasing a tenant also causes. It is random,
     /// because a counter would repeat its values after a backup was restored.
     pub reset_id: Option<i64>,
+    /// Tells the tenant from erased ones with the same name. 0 until the first erasure, and then
+    /// random.
+    #[serde(default)]
+    pub id: i64,
 }
 
 /// Why a tenant is suspended.

@@ -52,6 +52,7 @@ mod tenants;
 mod timeline;
 mod tokens;
 pub mod url;
+mod usage;
 mod versions;
 
 use std::sync::Arc;
@@ -78,6 +79,7 @@ use crate::tenants::PostgresTenants;
 use crate::timeline::PostgresTimeline;
 use crate::tokens::PostgresTokens;
 pub use crate::url::check_url;
+use crate::usage::PostgresUsage;
 use crate::versions::PostgresVersions;
 
 // Each kind of work has its own pool, so that it can't keep the others waiting. These are the
@@ -99,8 +101,8 @@ const SIGN_IN_CONNECTIONS: usize = 1;
 const TENANT_CONNECTIONS: usize = 1;
 /// For writing log lines. A second pool of this size reads them.
 const LOG_CONNECTIONS: usize = 1;
-/// For writing the figures of the last hour. A second pool of this size reads them.
-const TIMELINE_CONNECTIONS: usize = 1;
+/// For writing the usage and the figures of the last hour. A second pool of this size reads them.
+const FIGURE_CONNECTIONS: usize = 1;
 
 /// Connects to a database, and creates or converts the schema `pumphouse` in it. If the database is
 /// away or refuses the connection, the store's requests fail until that changes.
@@ -132,6 +134,7 @@ pub async fn open(
     let binding_states = Arc::new(PostgresBindingStates::new(Arc::new(for_bindings)));
     let keys = PostgresKeyStore::new(database, pool(SUSPECT_CONNECTIONS), binding_states.clone());
     let for_tenants = Arc::new(pool(TENANT_CONNECTIONS));
+    let [writer, reader] = [FIGURE_CONNECTIONS; 2].map(|size| Arc::new(pool(size)));
 
     Ok(Store {
         keys: Arc::new(keys),
@@ -145,10 +148,8 @@ pub async fn open(
             writer: pool(LOG_CONNECTIONS),
             reader: pool(LOG_CONNECTIONS),
         }),
-        timeline: Arc::new(PostgresTimeline {
-            writer: pool(TIMELINE_CONNECTIONS),
-            reader: pool(TIMELINE_CONNECTIONS),
-        }),
+        timeline: Arc::new(PostgresTimeline { writer: writer.clone(), reader: reader.clone() }),
+        usage: Arc::new(PostgresUsage { writer, reader }),
         versions: Arc::new(PostgresVersions::new(&connector)),
         queues: Arc::new(PostgresQueues::new(&connector)),
         dead_letters: Arc::new(PostgresIndex::new(connector)),

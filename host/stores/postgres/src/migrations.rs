@@ -55,6 +55,9 @@ pub(crate) async fn convert(client: &mut Client) -> Result<(), Error> {
     if found < 18 {
         sql.batch_execute(include_str!("migrations/18.sql")).await?;
     }
+    if found < 19 {
+        sql.batch_execute(include_str!("migrations/19.sql")).await?;
+    }
     sql.commit().await?;
 
     tracing::info!(from = found, to = VERSION, "store converted");

@@ -4,7 +4,7 @@ use tokio_postgres::{Client, Error, GenericClient};
 
 /// The version of `schema.sql`. Each change to that file, or to the JSON in its tables, needs a
 /// higher version and a step in `migrations.rs`.
-pub(crate) const VERSION: i32 = 18;
+pub(crate) const VERSION: i32 = 19;
 /// The oldest version that this program converts.
 pub(crate) const FIRST_VERSION: i32 = 16;
 

@@ -241,13 +241,15 @@ CREATE TABLE pumphouse.component_chunks (
 -- The hosts have already compressed the bytes.
 ALTER TABLE pumphouse.component_chunks ALTER bytes SET STORAGE EXTERNAL;
 
--- Only tenants that were suspended or reset have a row.
+-- Only tenants that were suspended, reset or erased have a row.
 CREATE TABLE pumphouse.tenants (
     name text PRIMARY KEY,
     -- `no-host` or `removed`. Null unless the tenant is suspended.
     suspension text,
     -- Random, and new at each reset.
-    reset_id bigint
+    reset_id bigint,
+    -- Random, and new at each erasure.
+    id bigint NOT NULL DEFAULT 0
 );
 
 -- Which subscription uses which of a handler's scopes of marks.
@@ -315,3 +317,19 @@ CREATE TABLE pumphouse.timeline_deployments (
     handler text NOT NULL,
     digest text NOT NULL
 );
+
+-- What each tenant has used. A day is a text such as `2027-01-31`.
+CREATE TABLE pumphouse.usage (
+    tenant text COLLATE "C" NOT NULL,
+    tenant_id bigint NOT NULL,
+    day text COLLATE "C" NOT NULL,
+    calls bigint NOT NULL,
+    cpu_micros bigint NOT NULL,
+    requests bigint NOT NULL,
+    sent_bytes bigint NOT NULL,
+    published_bytes bigint NOT NULL,
+    PRIMARY KEY (tenant, tenant_id, day)
+);
+
+-- The last batch of usage that each start of a host has added.
+CREATE TABLE pumphouse.usage_writers (writer bigint PRIMARY KEY, last_batch bigint NOT NULL);

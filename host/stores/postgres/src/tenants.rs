@@ -9,10 +9,9 @@ use pumphouse_store::tenants::{Suspension, TenantRecord, TenantRecords};
 
 use crate::database::{Database, Result, Row};
 
-const SELECT_ALL: &str = "SELECT name, suspension, reset_id FROM pumphouse.tenants";
+const SELECT_ALL: &str = "SELECT name, suspension, reset_id, id FROM pumphouse.tenants";
 
-const ADD: &str =
-    "INSERT INTO pumphouse.tenants VALUES ($1, $2, $3) ON CONFLICT (name) DO NOTHING RETURNING 1";
+const ADD: &str = "INSERT INTO pumphouse.tenants VALUES ($1, $2, $3, $4) ON CONFLICT (name) DO NOTHING RETURNING 1";
 
 const REPLACE_SUSPENSION: &str = "
     INSERT INTO pumphouse.tenants (name, suspension) VALUES ($1, $3)
@@ -36,7 +35,10 @@ impl TenantRecords for PostgresTenants {
     fn add(&self, tenant: String, record: TenantRecord) -> StoreResult<'_, bool> {
         Box::pin(async move {
             let suspension = record.suspension.map(Suspension::label);
-            let rows = self.database.query(ADD, &[&tenant, &suspension, &record.reset_id]).await?;
+            let rows = self
+                .database
+                .query(ADD, &[&tenant, &suspension, &record.reset_id, &record.id])
+                .await?;
             Ok(!rows.is_empty())
         })
     }
@@ -64,5 +66,8 @@ impl TenantRecords for PostgresTenants {
 
 fn read(row: &Row<'_>) -> Result<(String, TenantRecord)> {
     let suspension = row.get::<Option<&str>>("suspension")?.map(Suspension::from_label);
-    Ok((row.get("name")?, TenantRecord { suspension, reset_id: row.get("reset_id")? }))
+    Ok((
+        row.get("name")?,
+        TenantRecord { suspension, reset_id: row.get("reset_id")?, id: row.get("id")? },
+    ))
 }

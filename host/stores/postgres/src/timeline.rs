@@ -2,6 +2,7 @@
 //! minute and *series*, which is a subscription or a total of several.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::outcome::Counts;
@@ -73,8 +74,8 @@ const SELECT_DEPLOYMENTS: &str = "
 
 /// Has two pools, so that slow reads can't delay writes until the host drops rows.
 pub(crate) struct PostgresTimeline {
-    pub(crate) writer: Database,
-    pub(crate) reader: Database,
+    pub(crate) writer: Arc<Database>,
+    pub(crate) reader: Arc<Database>,
 }
 
 impl Timeline for PostgresTimeline {

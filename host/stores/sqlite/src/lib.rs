@@ -111,6 +111,7 @@ fn open_with(directory: &Path, for_messages: Option<&Path>) -> Result<Store, Sto
         secrets: tenants.clone(),
         logs: tenants.clone(),
         timeline: tenants.clone(),
+        usage: tenants.clone(),
         versions: tenants.clone(),
         tokens: tenants,
         cluster: None,

@@ -162,6 +162,7 @@ async fn copy_tenants(directory: &Path, shared: &Store) -> Result<(), StoreError
     own.copy_secrets(&*shared.secrets).await?;
     own.copy_scopes(&*shared.scopes).await?;
     own.copy_bookmarks(&*shared.bookmarks).await?;
+    own.copy_usage(shared).await?;
     own.copy_logs(&*shared.logs).await?;
     copy_versions(&own, &*shared.versions).await
 }

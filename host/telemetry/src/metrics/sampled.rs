@@ -360,8 +360,10 @@ fn sample_subscriptions(statuses: &[SubscriptionStatus], scrape: &mut Scrape) {
 
     scrape.gauge(
         "pumphouse_subscription_paused",
-        "1 if an operator has paused the subscription, else 0",
-        statuses.map(|status| f64::from(status.condition == Condition::Paused)),
+        "1 if the subscription is paused, or its tenant has used up a quota, else 0",
+        statuses.map(|status| {
+            f64::from(matches!(status.condition, Condition::Paused | Condition::OverQuota))
+        }),
     );
 }
 

@@ -23,6 +23,7 @@ mod jobs;
 mod ordering;
 mod other_programs;
 mod publishing;
+mod quotas;
 mod redriving;
 mod rejecting;
 mod retrying;
@@ -117,6 +118,7 @@ pub(crate) fn all() -> Vec<Case> {
         ordering::CASES,
         other_programs::CASES,
         publishing::CASES,
+        quotas::CASES,
         redriving::CASES,
         rejecting::CASES,
         retrying::CASES,

@@ -29,6 +29,8 @@ pub(crate) struct Revision {
     /// Whether the subscription of the orders has another name. That lasts for only one step.
     pub(crate) has_renamed_orders: bool,
     pub(crate) has_temporary_tenant: bool,
+    /// Whether the orders' tenant may make only one call in a month.
+    pub(crate) has_tiny_quota: bool,
 }
 
 impl Revision {
@@ -99,6 +101,8 @@ impl File<'_> {
         for tenant in ["globex", "acme"] {
             self.add(format!("[tenants.{tenant}.limits]\nmemory = '{mib}MiB'\nlog_rate = '1GiB'"));
         }
+        let calls = if self.revision.has_tiny_quota { 1 } else { 1_000_000_000 };
+        self.add(format!("monthly.calls = {calls}"));
         self.add_limit("concurrency", &[MAX_CONCURRENCY, 16, 16, 8, 4, 2, 1]);
         self.add_limit("max_running", &[4, 2, 1]);
         if !self.plan.is_large() && self.random.random_bool(0.25) {

@@ -171,6 +171,15 @@ impl Evidence {
         &self.histories[&(self.messages[number].original, handler.to_owned())]
     }
 
+    /// How many calls of the neighbour have begun or failed. A call can fail before it logs anything.
+    pub(crate) fn max_neighbour_calls(&self) -> usize {
+        let histories =
+            self.histories.values().filter(|it| it.handler == Queue::Neighbour.handler());
+        let failures = self.failed_calls.iter().chain(&self.aborted_calls);
+        let failures = failures.filter(|line| line.field("handler").starts_with("globex/"));
+        histories.map(|it| it.calls.len()).sum::<usize>() + failures.count()
+    }
+
     /// Whether the call missed its deadline because the machine was busy. That is the host's fault,
     /// and never rejects a message (C-18).
     pub(crate) fn has_starved(&self, call: &Call) -> bool {

@@ -145,6 +145,8 @@ pub(crate) struct Journal {
     pub(crate) saved: Vec<Stored>,
     /// The dead letters at the end of a run in which the store keeps them.
     pub(crate) exported: Vec<Stored>,
+    /// The calls in the usage of the neighbour's tenant, at the end of the run.
+    pub(crate) metered_calls: usize,
     pub(crate) suspicions: Vec<Suspicion>,
     /// Violations that a step has seen, and that leave no other evidence.
     pub(crate) violations: Vec<Violation>,

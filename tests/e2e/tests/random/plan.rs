@@ -15,6 +15,7 @@ use crate::features::Features;
 use crate::journal::Effect;
 use crate::steps::{
     CHECK_HEALTH, COMMANDS, EXTRAS, FAULTS, REHEARSE, RENAME_SUBSCRIPTION, RESTART_HOSTS, Step,
+    USE_UP_QUOTA,
 };
 
 const MIN_ROUNDS: usize = 6;
@@ -119,6 +120,9 @@ impl Plan {
         // deletes its message has another grant for HTTP.
         let charges =
             has_own_commits && !has_batches && !features.takes_uploads && !features.deletes;
+        if random.random_bool(0.25) {
+            rounds.insert(random.random_range(1..=rounds.len()), vec![&USE_UP_QUOTA]);
+        }
         Self { seed, messages, rounds, features: Features { has_own_commits, charges, ..features } }
     }
 

@@ -40,4 +40,5 @@ mod tenants;
 mod timeline;
 mod tokens;
 mod transfer;
+mod usage;
 mod versions;

@@ -16,7 +16,7 @@ use crate::positions::record;
 use crate::queues;
 use crate::tokens::token;
 use crate::versions::{ORDERS, deploy, get, history};
-use crate::{logs, secrets};
+use crate::{logs, secrets, usage};
 
 #[tokio::test]
 async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
@@ -48,6 +48,26 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
     b.pauses.set("orders", false, Operator).await.unwrap();
     pumphouse_sqlite::move_to(directory.path(), a).await.unwrap();
     assert!(paused(b).await.is_empty(), "the next start moves nothing");
+}
+
+#[tokio::test]
+async fn usage_moves_once_although_the_move_is_repeated() {
+    let (directory, hosts) = (tempfile::tempdir().unwrap(), Hosts::on_postgres().await);
+    let single = pumphouse_sqlite::open(directory.path()).unwrap();
+    usage::add(&single, 1, 5, &[usage::row("acme", "2027-01-05", 3)]).await;
+    usage::add(&hosts.b, 2, 1, &[usage::row("acme", "2027-01-05", 1)]).await;
+    drop(single);
+
+    for _ in 0..2 {
+        pumphouse_sqlite::move_to(directory.path(), &hosts.a).await.unwrap();
+        // As if the host had died before it moved the files away.
+        for file in std::fs::read_dir(directory.path().join("moved-to-store")).unwrap() {
+            let file = file.unwrap();
+            std::fs::rename(file.path(), directory.path().join(file.file_name())).unwrap();
+        }
+    }
+
+    assert_eq!(usage::in_january(&hosts.b).await, [("acme".to_owned(), usage::used(4))]);
 }
 
 #[tokio::test]

@@ -266,6 +266,7 @@ impl Call {
         let (log_usage, now) = (log.usage(), Instant::now());
         let owner = &component.handler.owner;
         owner.record(|usage| usage.record_call(&report, now - started, log_usage, now));
+        owner.tenant.meter.add_call(1, &report.usage);
 
         self.is_finished = true;
         self.is_timely = !is_late && !report.result.as_ref().is_err_and(ran_out_of_time);

@@ -545,6 +545,14 @@ impl Handler for LoadedHandler {
         })
     }
 
+    fn used_up_quota(&self) -> Option<&'static str> {
+        self.context.owner.tenant.meter.used_up_quota()
+    }
+
+    fn count_published(&self, body_bytes: usize) {
+        self.context.owner.tenant.meter.add_published(body_bytes as u64);
+    }
+
     fn wait_for_memory(&self, bytes: usize) -> BoxFuture<'_, Option<Arc<dyn CallMemory>>> {
         let buffer = CallBuffer::reserve(&self.context.owner.tenant.budget, bytes as u64);
         Box::pin(async { Some(buffer.await as Arc<dyn CallMemory>) })

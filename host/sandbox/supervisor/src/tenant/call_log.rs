@@ -218,6 +218,7 @@ impl CallLog {
     pub(crate) fn record_last_call(&self, used: &CallUsage) {
         let lines = self.usage();
         self.version.owner.record(|usage| usage.record_last_call(used, lines));
+        self.version.owner.tenant.meter.add_call(0, used);
     }
 
     pub(crate) fn usage(&self) -> LogUsage {

@@ -7,6 +7,7 @@ mod call_log;
 mod failed_requests;
 mod log_buffer;
 mod log_limiter;
+mod meter;
 mod rollback_budget;
 mod usage;
 
@@ -18,7 +19,7 @@ use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use pumphouse_contract::isolation::WorkerStatus;
 use pumphouse_contract::names::tenant_of;
-use pumphouse_contract::{HandlerUsage, TenantStatus};
+use pumphouse_contract::{HandlerUsage, TenantStatus, Usage};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
@@ -28,6 +29,7 @@ use crate::settings::TenantLimits;
 use failed_requests::FailedRequests;
 use log_buffer::LogBuffer;
 use log_limiter::LogLimiter;
+use meter::Meter;
 use rollback_budget::RollbackBudget;
 use usage::UsageRecorder;
 
@@ -57,6 +59,7 @@ pub(crate) struct Tenant {
     /// to do so. One tenant therefore can't fill the host's queue.
     pub(crate) deploy_limit: Arc<Semaphore>,
     pub(crate) rollback_budget: RollbackBudget,
+    pub(crate) meter: Meter,
     limits: ArcSwap<TenantLimits>,
     usage: UsageRecorder,
     log_limiter: LogLimiter,
@@ -93,6 +96,11 @@ impl Tenant {
     pub(crate) fn count_last_call(self: &Arc<Self>) -> LastCallGuard {
         self.concurrency.start_call();
         LastCallGuard(self.clone())
+    }
+
+    pub(crate) fn forget_usage(&self) {
+        self.usage.forget();
+        self.meter.forget();
     }
 
     fn handler_usage(&self) -> Vec<HandlerUsage> {
@@ -233,7 +241,7 @@ impl TenantRegistry {
             let (waits_for, cause) = tenant.budget.shortage().unzip();
             TenantStatus {
                 name: tenant.name.to_string(),
-                usage: tenant.usage.snapshot(),
+                usage: Usage { cpu: tenant.meter.cpu(), ..tenant.usage.snapshot() },
                 handlers: tenant.handler_usage(),
                 weight: tenant.limits.load().weight,
                 running: 0,
@@ -259,7 +267,7 @@ impl TenantRegistry {
     }
 
     /// Returns the tenant with this name. If there is none, creates it with the default limits.
-    fn get_or_create(&self, name: &str) -> Arc<Tenant> {
+    pub(crate) fn get_or_create(&self, name: &str) -> Arc<Tenant> {
         let mut state = self.state.lock();
         if let Some(tenant) = state.tenants.get(name) {
             return tenant.clone();
@@ -272,6 +280,7 @@ impl TenantRegistry {
             budget: TenantBudget::new(self.budget.clone(), state.tenants.len(), name.into()),
             deploy_limit: Arc::new(Semaphore::new(MAX_CONCURRENT_DEPLOYS)),
             rollback_budget: RollbackBudget::default(),
+            meter: Meter::default(),
             concurrency: ConcurrencyLimiter::new(limits.max_running),
             calls_without_instance: AtomicUsize::new(0),
             log_buffer: LogBuffer::default(),

@@ -106,6 +106,13 @@ impl UsageRecorder {
         self.state.lock().usage.instances -= 1;
     }
 
+    /// Keeps only the number of instances, because they still exist.
+    pub(crate) fn forget(&self) {
+        let mut state = self.state.lock();
+        state.usage = Usage { instances: state.usage.instances, ..Usage::default() };
+        state.memory_peaks = MemoryPeaks::default();
+    }
+
     /// Returns the current totals.
     pub(crate) fn snapshot(&self) -> Usage {
         let mut state = self.state.lock();

@@ -365,6 +365,8 @@ pub fn check_answer(answer: Answer, messages: usize, elapsed: Duration) -> Batch
         host_calls: answer.usage.host_calls.min(MAX_COUNT),
         bytes_in: answer.usage.bytes_in.min(MAX_COUNT),
         bytes_out: answer.usage.bytes_out.min(MAX_COUNT),
+        requests: answer.usage.requests.min(MAX_COUNT),
+        sent_bytes: answer.usage.sent_bytes.min(MAX_COUNT),
     };
     let hold = answer.hold.map(|hold| hold.clamp(MIN_HOLD, MAX_HOLD));
     let waited = answer.waited.min(elapsed);

@@ -61,9 +61,8 @@ struct WorkerSet {
     next_start: Option<Instant>,
     /// The messages that a failure has interrupted.
     interrupted: HashMap<MessageHash, NextWorker>,
-    cpu: Duration,
-    /// The part of `cpu` that [`TenantWorkers::check`] hasn't returned yet.
-    new_cpu: Duration,
+    /// The last processor time of the workers that have ended since [`TenantWorkers::check`].
+    final_cpu: Duration,
     failures: BTreeMap<WorkerFailure, u64>,
     last_failure: Option<(WorkerFailure, Timestamp)>,
 }
@@ -227,7 +226,8 @@ impl TenantWorkers {
     }
 
     fn record_end(&self, worker: &Worker, exit: &Exit, used: Duration) {
-        self.state.lock().add_cpu(used);
+        self.tenant.meter.add_measured_cpu(used);
+        self.state.lock().final_cpu += used;
         let (tenant, pid) = (&*self.tenant.name, worker.pid.map(|pid| pid.0));
         let Some(End { failure: Some(failure), tasks }) = worker.how_it_ended() else {
             return tracing::debug!(tenant, pid, "worker stopped");
@@ -317,17 +317,12 @@ impl TenantWorkers {
             .map(|worker| worker.check(elapsed, idle_timeout, time_to_fill))
             .sum();
 
-        let mut state = self.state.lock();
-        state.add_cpu(used);
-        std::mem::take(&mut state.new_cpu)
+        self.tenant.meter.add_measured_cpu(used);
+        used + std::mem::take(&mut self.state.lock().final_cpu)
     }
 
     pub(super) fn add_status(&self, status: &mut TenantStatus) {
         let state = self.state.lock();
-        // There are two figures for the tenant's processor time: the sum of what its calls have
-        // reported, and what the kernel has measured for its worker processes. The kernel's figure
-        // includes the calls, but is only as recent as the last `check`. So take the larger.
-        status.usage.cpu = status.usage.cpu.max(state.cpu);
         status.workers = WorkerStatus {
             failures: state.failures.clone().into_iter().collect(),
             last_failure: state.last_failure,
@@ -348,13 +343,6 @@ impl TenantWorkers {
 
     pub(super) fn workers(&self) -> Vec<Arc<Worker>> {
         self.state.lock().workers.clone()
-    }
-}
-
-impl WorkerSet {
-    fn add_cpu(&mut self, used: Duration) {
-        self.cpu += used;
-        self.new_cpu += used;
     }
 }
 

@@ -380,6 +380,8 @@ fn absurd_answer() -> Answer {
             host_calls: u64::MAX,
             bytes_in: u64::MAX,
             bytes_out: u64::MAX,
+            requests: u64::MAX,
+            sent_bytes: u64::MAX,
         },
         output: lines(),
         hold: Some(Duration::MAX),

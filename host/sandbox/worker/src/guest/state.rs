@@ -222,6 +222,8 @@ impl Guest {
             host_calls: self.host_calls,
             bytes_in: self.bytes_read as u64 + received,
             bytes_out: self.log.written_bytes() + self.bytes_written as u64 + sent,
+            requests: self.http.as_ref().map_or(0, |http| http.requests()),
+            sent_bytes: sent,
             ..CallUsage::default()
         }
     }

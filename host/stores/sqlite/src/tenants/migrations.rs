@@ -55,6 +55,25 @@ pub(super) fn add_scopes_and_bookmarks(sql: &Transaction<'_>) -> Result<()> {
     )
 }
 
+/// From 8 to 9.
+pub(super) fn add_usage(sql: &Transaction<'_>) -> Result<()> {
+    sql.execute_batch(
+        "ALTER TABLE tenants ADD id INTEGER NOT NULL DEFAULT 0;
+        CREATE TABLE usage (
+            tenant TEXT NOT NULL,
+            tenant_id INTEGER NOT NULL,
+            day TEXT NOT NULL,
+            calls INTEGER NOT NULL,
+            cpu_micros INTEGER NOT NULL,
+            requests INTEGER NOT NULL,
+            sent_bytes INTEGER NOT NULL,
+            published_bytes INTEGER NOT NULL,
+            PRIMARY KEY (tenant, tenant_id, day)
+        ) STRICT, WITHOUT ROWID;
+        CREATE TABLE usage_writers (writer INTEGER PRIMARY KEY, last_batch INTEGER NOT NULL) STRICT",
+    )
+}
+
 fn select<T>(
     sql: &Transaction<'_>,
     statement: &str,

@@ -1,5 +1,5 @@
-//! The tenants' data of a single host: versions, secrets, tokens, log lines and charts. It is in a
-//! separate SQLite file, so that a large upload never delays deduplication.
+//! The tenants' data of a single host: versions, secrets, tokens, usage, log lines and charts. It is
+//! in a separate SQLite file, so that a large upload never delays deduplication.
 
 mod bookmarks;
 mod logs;
@@ -9,6 +9,7 @@ mod scopes;
 mod secrets;
 mod timeline;
 mod tokens;
+mod usage;
 mod versions;
 
 use std::path::Path;
@@ -26,7 +27,11 @@ pub(crate) const FILE: &str = "tenants.db";
 pub(crate) const SCHEMA: Schema = Schema {
     application_id: 0,
     first_version: 6,
-    migrations: &[migrations::split_values, migrations::add_scopes_and_bookmarks],
+    migrations: &[
+        migrations::split_values,
+        migrations::add_scopes_and_bookmarks,
+        migrations::add_usage,
+    ],
     tables: include_str!("schema.sql"),
 };
 

@@ -9,7 +9,7 @@ use rusqlite::{Result, Row, params};
 
 use super::TenantDatabase;
 
-const ADD: &str = "INSERT OR IGNORE INTO tenants VALUES (?, ?, ?)";
+const ADD: &str = "INSERT OR IGNORE INTO tenants VALUES (?, ?, ?, ?)";
 
 const REPLACE_SUSPENSION: &str = "
     INSERT INTO tenants (name, suspension) VALUES (?1, ?3)
@@ -23,14 +23,16 @@ impl TenantRecords for TenantDatabase {
     fn list(&self) -> StoreResult<'_, BTreeMap<String, TenantRecord>> {
         self.run(|sql| {
             let mut select =
-                sql.prepare_cached("SELECT name, suspension, reset_id FROM tenants")?;
+                sql.prepare_cached("SELECT name, suspension, reset_id, id FROM tenants")?;
             select.query_map([], read)?.collect()
         })
     }
 
     fn add(&self, tenant: String, record: TenantRecord) -> StoreResult<'_, bool> {
         let suspension = record.suspension.map(Suspension::label);
-        self.run(move |sql| Ok(sql.execute(ADD, params![tenant, suspension, record.reset_id])? > 0))
+        self.run(move |sql| {
+            Ok(sql.execute(ADD, params![tenant, suspension, record.reset_id, record.id])? > 0)
+        })
     }
 
     fn replace_suspension(
@@ -51,7 +53,7 @@ impl TenantRecords for TenantDatabase {
 }
 
 fn read(row: &Row<'_>) -> Result<(String, TenantRecord)> {
-    let (tenant, suspension, reset_id): (_, Option<String>, _) = row.try_into()?;
+    let (tenant, suspension, reset_id, id): (_, Option<String>, _, _) = row.try_into()?;
     let suspension = suspension.as_deref().map(Suspension::from_label);
-    Ok((tenant, TenantRecord { suspension, reset_id }))
+    Ok((tenant, TenantRecord { suspension, reset_id, id }))
 }

@@ -34,13 +34,15 @@ CREATE TABLE chunk_bytes (
     bytes BLOB NOT NULL
 ) STRICT;
 
--- Only tenants that were suspended or reset have a row.
+-- Only tenants that were suspended, reset or erased have a row.
 CREATE TABLE tenants (
     name TEXT PRIMARY KEY,
     -- `no-host` or `removed`. Null unless the tenant is suspended.
     suspension TEXT,
     -- Random, and new at each reset.
-    reset_id INTEGER
+    reset_id INTEGER,
+    -- Random, and new at each erasure.
+    id INTEGER NOT NULL DEFAULT 0
 ) STRICT;
 
 -- The secrets that tenants have set. The host encrypts their values in the document.
@@ -95,3 +97,19 @@ CREATE TABLE scopes (
 
 -- The positions of consumer groups.
 CREATE TABLE bookmarks (name TEXT PRIMARY KEY, position TEXT NOT NULL) STRICT;
+
+-- What each tenant has used. A day is a text such as `2027-01-31`.
+CREATE TABLE usage (
+    tenant TEXT NOT NULL,
+    tenant_id INTEGER NOT NULL,
+    day TEXT NOT NULL,
+    calls INTEGER NOT NULL,
+    cpu_micros INTEGER NOT NULL,
+    requests INTEGER NOT NULL,
+    sent_bytes INTEGER NOT NULL,
+    published_bytes INTEGER NOT NULL,
+    PRIMARY KEY (tenant, tenant_id, day)
+) STRICT, WITHOUT ROWID;
+
+-- The last batch of usage that each start of a host has added.
+CREATE TABLE usage_writers (writer INTEGER PRIMARY KEY, last_batch INTEGER NOT NULL) STRICT;

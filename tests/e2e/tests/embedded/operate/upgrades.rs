@@ -21,7 +21,7 @@ const BROKER_FILE: &str = "broker/broker.sqlite";
 const FILES: [&str; 4] = [BROKER_FILE, "state.db", "dead-letters.db", "tenants.db"];
 
 /// The folders in `tests/frozen`, oldest first.
-const RELEASES: [&str; 3] = [FIRST_RELEASE, RELEASE_0_1, "store-18"];
+const RELEASES: [&str; 4] = [FIRST_RELEASE, RELEASE_0_1, "store-18", "store-19"];
 const FIRST_RELEASE: &str = "commit-2da0c860";
 /// Also has the configuration that all releases were recorded with.
 const RELEASE_0_1: &str = "release-0.1";

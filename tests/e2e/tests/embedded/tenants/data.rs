@@ -42,7 +42,7 @@ fn start(env: &TestEnv) -> Host {
     host
 }
 
-fn reload(env: &TestEnv, host: &Host, text: &str) {
+pub(crate) fn reload(env: &TestEnv, host: &Host, text: &str) {
     let reloads = || host.log.text().matches("configuration reloaded").count();
     let before = reloads();
     env.configure(text);

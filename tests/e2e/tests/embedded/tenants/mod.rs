@@ -5,3 +5,4 @@ pub(crate) mod limits;
 pub(crate) mod sandbox;
 pub(crate) mod test_messages;
 pub(crate) mod tokens;
+pub(crate) mod usage;

@@ -126,6 +126,7 @@ impl Names {
                 &format!("handler={handler}"),
             ]),
             "list_handlers" => queries(&["", &format!("tenant={tenant}")]),
+            "read_usage" => queries(&[&format!("tenant={tenant}")]),
             "read_deliveries" => queries(&["", &format!("subscription={subscription}")]),
             "read_activity" => queries(&["", &format!("subscriptions={subscription}")]),
             "status" => queries(&["", "waiting=true"]),

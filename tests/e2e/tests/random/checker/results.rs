@@ -19,6 +19,12 @@ pub(super) fn check(checker: &mut Checker<'_>) {
         a_pause_stops_calls(checker, history);
     }
 
+    let (metered, max) = (checker.journal.metered_calls, checker.evidence.max_neighbour_calls());
+    checker.figures.add("metered calls of the neighbour", metered);
+    if metered > max {
+        checker.fail_run("usage was counted twice", format!("{metered} calls instead of {max}"));
+    }
+
     for Redriven { number, handler } in &checker.journal.redriven {
         let history = checker.evidence.history(*number, handler);
         if !checker.applied(history).iter().any(|call| call.number == *number) {

@@ -116,6 +116,10 @@ pub(crate) const EXTRAS: &[Step] = &[
 pub(crate) const RENAME_SUBSCRIPTION: Step =
     Step::new("rename-subscription", 0, operating::rename_subscription, &[Releases, Releases]);
 
+/// An additional round of some runs. Messages are released at both reloads, and at the quota.
+pub(crate) const USE_UP_QUOTA: Step =
+    Step::new("use-up-quota", 0, operating::use_up_quota, &[Releases, Releases, Releases]);
+
 /// Runs `pumphouse check --connect` in addition to the other steps of one round.
 pub(crate) const REHEARSE: Step = Step::new("rehearse", 0, operating::rehearse, &[]);
 
@@ -206,7 +210,18 @@ fn finish(run: &Run<'_>, random: &mut StdRng) {
     wait_until_working(run);
     dead_letters::redrive_the_rest(run, random);
     deploying::check_stored_versions(run);
+    record_usage(run);
     run.journal.lock().is_complete = true;
+}
+
+/// Reads how many calls of the neighbour's tenant the stores have counted.
+fn record_usage(run: &Run<'_>) {
+    let stores = if run.features.shares_store { 1 } else { run.machines.len() };
+    let calls = run.machines.iter().take(stores).map(|machine| {
+        let usage = machine.get("/v1/usage?tenant=globex&since=2020-01-01");
+        usage["tenants"][0]["calls"].as_u64().unwrap_or_default() as usize
+    });
+    run.journal.lock().metered_calls = calls.sum();
 }
 
 fn wait_until_working(run: &Run<'_>) {

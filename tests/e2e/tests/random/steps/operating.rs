@@ -122,6 +122,23 @@ pub(super) fn rename_subscription(run: &Run<'_>, random: &mut StdRng) {
     }
 }
 
+/// Lowers the quota of the orders' tenant until a host has stopped their subscription, and then
+/// raises it again.
+pub(super) fn use_up_quota(run: &Run<'_>, random: &mut StdRng) {
+    run.revision.lock().has_tiny_quota = true;
+    reload(run, random);
+    let has_stopped =
+        |it: &Machine| it.status_of("subscriptions", "orders")["condition"] == "over-quota";
+    if !happens_within(RECOVERY_TIMEOUT, || run.machines.iter().any(has_stopped)) {
+        run.report(Promise::Results, "a used-up quota stops nothing", String::new());
+    }
+    sleep_ms(1_500);
+
+    run.revision.lock().has_tiny_quota = false;
+    reload(run, random);
+    wait_until_working(run);
+}
+
 /// Adds a third tenant with a setting, removes it, and erases it.
 pub(super) fn erase_tenant(run: &Run<'_>, random: &mut StdRng) {
     let machine = run.any_machine(random);
