@@ -9,7 +9,7 @@ use std::fmt;
 pub type Limit = (&'static str, String);
 
 /// The width of the column with the names.
-const COLUMN: usize = 22;
+const COLUMN: usize = 21;
 
 /// The limits of a tenant.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,7 +62,7 @@ pub trait EffectiveLimits: Send + Sync {
 }
 
 fn write_row(f: &mut fmt::Formatter<'_>, name: &str, value: impl fmt::Display) -> fmt::Result {
-    writeln!(f, "  {name:<COLUMN$}{value}")
+    writeln!(f, "  {name:<COLUMN$} {value}")
 }
 
 fn write_limits(f: &mut fmt::Formatter<'_>, limits: &[Limit]) -> fmt::Result {

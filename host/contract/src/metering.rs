@@ -1,4 +1,5 @@
-//! The part of a tenant's usage that the store keeps for bills, and that monthly quotas limit.
+//! The part of a tenant's usage that the store keeps for bills, and that `limits.monthly` limits.
+//! The code calls such a limit a *quota*.
 
 use std::fmt;
 use std::ops::Range;
@@ -10,6 +11,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{CallUsage, Timestamp};
+
+const EPOCH: Date = Date::constant(1970, 1, 1);
 
 /// What a tenant has used, or may use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -93,7 +96,13 @@ impl Day {
     #[must_use]
     pub fn of(time: Timestamp) -> Self {
         let since_epoch = Duration::from_millis(time.0);
-        Self(Date::constant(1970, 1, 1).saturating_add(since_epoch))
+        Self(EPOCH.saturating_add(since_epoch))
+    }
+
+    /// Its midnight.
+    #[must_use]
+    pub fn start(self) -> Timestamp {
+        Timestamp(self.0.duration_since(EPOCH).as_millis().try_into().unwrap_or_default())
     }
 
     /// From the first day of its month until the first of the next.

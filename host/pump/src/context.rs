@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use pumphouse_contract::ports::{Capabilities, Ordering};
 use pumphouse_contract::{Message, Mono};
 use tokio_util::task::TaskTracker;
@@ -43,6 +44,7 @@ pub(crate) struct Context {
     /// The state that outlasts a reload.
     pub(crate) carryover: Arc<Carryover>,
     pub(crate) signals: Signals,
+    source_pause: Mutex<SourcePause>,
     /// Whether the broker failed to confirm the removal or release of a message during the
     /// shutdown.
     pub(crate) has_left_unsettled: AtomicBool,
@@ -50,7 +52,21 @@ pub(crate) struct Context {
     pub(crate) tasks: TaskTracker,
 }
 
+/// The source is paused while either is true.
+#[derive(Default)]
+pub(crate) struct SourcePause {
+    pub(crate) is_paused: bool,
+    pub(crate) is_over_quota: bool,
+}
+
 impl Context {
+    /// Changes one reason to pause the source, and tells the source whether any is left.
+    pub(crate) fn pause_source(&self, change: impl FnOnce(&mut SourcePause)) {
+        let mut reasons = self.source_pause.lock();
+        change(&mut reasons);
+        self.subscription.source.set_paused(reasons.is_paused || reasons.is_over_quota);
+    }
+
     /// The key of a monthly quota that the subscription's tenant has used up.
     pub(crate) fn used_up_quota(&self) -> Option<&'static str> {
         self.subscription.bindings.first()?.handler.used_up_quota()
@@ -80,6 +96,7 @@ impl Context {
             health,
             carryover,
             signals: Signals::new(),
+            source_pause: Mutex::default(),
             has_left_unsettled: AtomicBool::new(false),
             tasks: TaskTracker::new(),
         }

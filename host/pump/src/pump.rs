@@ -201,7 +201,7 @@ impl Pump {
     /// be redriven.
     pub fn pause(&self) {
         self.context.signals.pause.pause();
-        self.subscription().source.set_paused(true);
+        self.context.pause_source(|reasons| reasons.is_paused = true);
     }
 
     /// Ends a pause or a hold.
@@ -209,7 +209,7 @@ impl Pump {
         let Context { health, signals, .. } = &*self.context;
 
         health.pause_ended(self.context.now());
-        self.subscription().source.set_paused(false);
+        self.context.pause_source(|reasons| reasons.is_paused = false);
         signals.pause.resume();
         self.context.hold().end();
     }

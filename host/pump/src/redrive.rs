@@ -76,7 +76,7 @@ const OUTAGE: RedriveError = RedriveError::Unknown(
 );
 const BUSY: RedriveError = RedriveError::Host("the handler or the store is busy; try again");
 const OVER_QUOTA: RedriveError = RedriveError::Host(
-    "the tenant has used up a monthly quota; wait for the next month, or have the operator raise it",
+    "the tenant has reached a monthly limit; wait for the next month, or have the operator raise it",
 );
 const REMOVED: RedriveError = RedriveError::Host("its handler was removed from the subscription");
 const UNMATCHED: RedriveError = RedriveError::Host(

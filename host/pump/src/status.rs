@@ -41,7 +41,7 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
     if let Some(key) = quota {
         let detail =
             "its messages wait until the month ends in UTC, or the operator raises the limit";
-        notices.insert(format!("has used up its tenant's limits.{key}"), detail.to_owned());
+        notices.insert(format!("has reached its tenant's limits.{key}"), detail.to_owned());
     }
 
     let about = |handler: &str, text: &str| context.subscription.about(handler, text);

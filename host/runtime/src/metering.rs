@@ -32,11 +32,11 @@ struct State {
     unsent: BTreeMap<(String, i64, Day), Metered>,
     /// The latest batch. Its rows are removed when the store has confirmed it.
     batch: UsageBatch,
-    /// The tenants with a quota whose usage must be read again. An idle tenant costs no request.
+    /// The tenants with a quota whose usage must be read again.
     outdated: BTreeSet<String>,
 }
 
-#[derive(PartialEq)]
+#[derive(Clone, PartialEq)]
 struct Account {
     id: i64,
     month: Range<Day>,
@@ -92,6 +92,13 @@ impl Metering {
         }
     }
 
+    /// Lets [`Self::read_months`] read every quota's usage, which other hosts may have changed.
+    pub(crate) fn mark_all_outdated(&self) {
+        let State { accounts, outdated, .. } = &mut *self.state.lock();
+        let with_quota = accounts.iter().filter(|(_, it)| it.quota != Metered::UNLIMITED);
+        outdated.extend(with_quota.map(|(name, _)| name.clone()));
+    }
+
     /// Adds all collected usage to the store. Cancel-safe, but don't call it concurrently.
     pub(crate) async fn save(&self) -> Result<(), StoreError> {
         while let Some(batch) = self.next_batch() {
@@ -116,13 +123,13 @@ impl Metering {
     /// Tells the meters of the outdated tenants what the month's usage is. Cancel-safe. Don't call it
     /// during [`Self::save`], whose batch it could miss.
     pub(crate) async fn read_months(&self) -> Result<(), StoreError> {
-        let tenants = Vec::from_iter(self.state.lock().outdated.iter().cloned());
+        let tenants = self.outdated_accounts();
         if tenants.is_empty() {
             return Ok(());
         }
         let month = Day::of(self.clock.wall()).month();
         let query = UsageQuery {
-            tenants: Some(tenants.clone()),
+            tenants: Some(tenants.keys().cloned().collect()),
             days: month.clone(),
             after: String::new(),
             limit: tenants.len(),
@@ -138,10 +145,21 @@ impl Metering {
             }
         }
 
-        for tenant in tenants {
-            self.sandbox.set_month(&tenant, totals.remove(&tenant).unwrap_or_default());
-            outdated.remove(&tenant);
+        for (tenant, asked_for) in tenants {
+            // The answer is of no use if the month has ended meanwhile, or the tenant was erased.
+            if accounts.get(&tenant) == Some(&asked_for) {
+                self.sandbox.set_month(&tenant, totals.remove(&tenant).unwrap_or_default());
+                outdated.remove(&tenant);
+            }
         }
         Ok(())
+    }
+
+    fn outdated_accounts(&self) -> BTreeMap<String, Account> {
+        let State { accounts, outdated, .. } = &*self.state.lock();
+        outdated
+            .iter()
+            .filter_map(|name| Some((name.clone(), accounts.get(name)?.clone())))
+            .collect()
     }
 }

@@ -50,7 +50,7 @@ fn condition(subscription: &Subscription) -> Option<Item> {
     let Subscription { name, healthy, condition, problem, waiting, .. } = subscription;
     let (state, explanation) = match &**condition {
         // A used-up quota has a notice, and an undeployed handler has its own item.
-        "running" | "over-quota" | "undeployed" if *healthy => return None,
+        "running" | "over-limit" | "undeployed" if *healthy => return None,
         "running" => ("has a problem".to_owned(), None),
         "starting" => ("is starting".to_owned(), Some("its broker hasn't answered yet")),
         "held" => ("is held".to_owned(), Some("its handler has asked for a hold")),

@@ -33,7 +33,7 @@ pub(crate) struct PeriodQuery {
 
 /// Returns what each tenant has used in a period, on all hosts
 ///
-/// The hosts save their usage every two seconds. A tenant's token gets only its own.
+/// The hosts save their usage every second. A tenant's token gets only its own.
 #[utoipa::path(get, path = "/v1/usage", params(PeriodQuery),
     responses((status = OK, description = "One page", body = PeriodUsage), Problem))]
 pub(crate) async fn read_usage(

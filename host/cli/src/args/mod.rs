@@ -18,7 +18,6 @@ use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::metering::Day;
 
 pub(crate) use self::help::parse;
 pub(crate) use self::host::{
@@ -298,11 +297,11 @@ pub(crate) struct TenantUsage {
     #[arg(long, value_name = "NAME")]
     pub(crate) tenant: Option<String>,
     /// The first day in UTC, such as 2027-01-01 [default: the first of this month]
-    #[arg(long, value_name = "DAY")]
-    pub(crate) since: Option<Day>,
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    pub(crate) since: Option<Timestamp>,
     /// The day after the last one [default: all days until now]
-    #[arg(long, value_name = "DAY")]
-    pub(crate) until: Option<Day>,
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    pub(crate) until: Option<Timestamp>,
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,

@@ -1,7 +1,9 @@
 //! `pumphouse tenants usage`: shows what the tenants have used in a period, on all hosts.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use pumphouse_admin::{PeriodUsage, TenantUsage};
+use pumphouse_contract::Timestamp;
+use pumphouse_contract::metering::Day;
 use serde_json::json;
 
 use crate::args;
@@ -47,7 +49,7 @@ fn read(client: &Client, arguments: &args::TenantUsage) -> Result<PeriodUsage> {
         client.get::<PeriodUsage>(&format!("/v1/usage?limit=1000{}", String::from_iter(query)))
     };
 
-    let mut usage = get(*since, *until, None)?;
+    let mut usage = get(since.map(to_day).transpose()?, until.map(to_day).transpose()?, None)?;
     while let Some(after) = usage.next.take() {
         // Repeat the first page's period, because the month may end meanwhile.
         let page = get(Some(usage.since), Some(usage.until), Some(after))?;
@@ -55,6 +57,15 @@ fn read(client: &Client, arguments: &args::TenantUsage) -> Result<PeriodUsage> {
         usage.next = page.next;
     }
     Ok(usage)
+}
+
+fn to_day(time: Timestamp) -> Result<Day> {
+    let day = Day::of(time);
+    ensure!(
+        day.start() == time,
+        "the usage is kept for whole days in UTC; write a day, such as {day}"
+    );
+    Ok(day)
 }
 
 fn to_row(usage: &TenantUsage) -> Vec<String> {

@@ -11,8 +11,8 @@ use crate::output::table::table;
 use crate::remote::client::Client;
 
 pub(crate) const LIMITS_NOTE: &str = "\
-Limits such as concurrency and memory apply to each host. Only messages_rate and storage, if you
-set them, apply to all hosts together.";
+Limits such as concurrency and memory apply to each host. Only messages_rate, storage and
+monthly, if you set them, apply to all hosts together.";
 
 /// Whether the host shares its store.
 pub(crate) fn is_shared(client: &Client) -> Result<bool> {

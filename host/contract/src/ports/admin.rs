@@ -67,7 +67,7 @@ impl Condition {
             Self::Running => "running",
             Self::Paused => "paused",
             Self::Held => "held",
-            Self::OverQuota => "over-quota",
+            Self::OverQuota => "over-limit",
             Self::Undeployed => "undeployed",
             Self::Failing => "failing",
             Self::Stalled => "stalled",

@@ -153,23 +153,20 @@ impl Receiver {
     /// Waits while the tenant's quota is used up (C-21). That can take weeks, so the source is paused
     /// meanwhile, and keeps no messages that the broker has pushed.
     async fn wait_for_quota(&self) {
-        let Context { subscription, signals, health, .. } = &*self.context;
-        let Some(limit) = self.context.used_up_quota() else { return };
-        // One receive is enough to watch the quota.
-        let _watching = self.quota_lock.lock().await;
-        if self.context.used_up_quota().is_none() || signals.pause.is_paused() {
+        if self.context.used_up_quota().is_none() {
             return;
         }
+        // One receive is enough to watch the quota.
+        let _watching = self.quota_lock.lock().await;
+        let Some(limit) = self.context.used_up_quota() else { return };
 
         log::quota_used_up(self.context.name(), limit);
-        subscription.source.set_paused(true);
-        while self.context.used_up_quota().is_some() && !signals.pause.is_paused() {
+        self.context.pause_source(|reasons| reasons.is_over_quota = true);
+        while self.context.used_up_quota().is_some() {
             sleep(QUOTA_INTERVAL).await;
-            health.pause_ended(self.context.now());
+            self.context.health.pause_ended(self.context.now());
         }
-        if !signals.pause.is_paused() {
-            subscription.source.set_paused(false);
-        }
+        self.context.pause_source(|reasons| reasons.is_over_quota = false);
     }
 
     /// Waits until the stores, databases and destinations of all handlers work. Any message may

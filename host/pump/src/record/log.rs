@@ -279,6 +279,6 @@ pub(crate) fn quota_used_up(subscription: &str, limit: &str) {
     tracing::warn!(
         subscription,
         limit,
-        "the tenant's quota is used up: messages wait at the broker"
+        "the tenant has reached a monthly limit: messages wait at the broker"
     );
 }

@@ -2,13 +2,17 @@
 
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use futures_util::future::join;
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::services::Services;
 
-/// A crash loses the usage of about this time.
-const INTERVAL: Duration = Duration::from_secs(2);
+/// How often the meters are emptied, and how often their usage is saved. So a crash loses the usage
+/// of up to twice this time.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// How often a host reads what the others have used of a quota, if the tenant is idle here.
+const IDLE_INTERVAL: Duration = Duration::from_secs(30);
 /// How long a start waits for the store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -21,25 +25,37 @@ pub(crate) async fn load(Services { metering, registry, .. }: &Services) {
 
 /// Runs until `stop` is cancelled, and then saves the remaining usage.
 pub(crate) async fn run(services: Services, stop: CancellationToken) {
-    let Services { metering, registry, .. } = &services;
-    let exchanges = async {
-        let mut has_failed = false;
+    let collect = || services.metering.collect(&services.registry.active().config);
+    // A separate loop, so that a store that hangs doesn't move usage to the next day.
+    let collecting = async {
         loop {
             sleep(INTERVAL).await;
-            metering.collect(&registry.active().config);
-
-            // A store that is full or read-only can still report the usage.
-            let result = metering.save().await.and(metering.read_months().await);
-            if let (Err(error), false) = (&result, has_failed) {
-                tracing::warn!(%error, "tenants' usage not exchanged with the store; the host keeps it, and tries again");
-            }
-            has_failed = result.is_err();
+            collect();
         }
     };
-    stop.run_until_cancelled(exchanges).await;
+    stop.run_until_cancelled(join(collecting, exchange(&services))).await;
 
-    metering.collect(&registry.active().config);
-    if let Err(error) = metering.save().await {
+    collect();
+    if let Err(error) = services.metering.save().await {
         tracing::warn!(%error, "tenants' latest usage lost");
+    }
+}
+
+/// Never returns.
+async fn exchange(Services { metering, store, .. }: &Services) {
+    let (mut has_failed, mut all_read_at) = (false, Instant::now());
+    loop {
+        sleep(INTERVAL).await;
+        if store.cluster.is_some() && all_read_at.elapsed() >= IDLE_INTERVAL {
+            metering.mark_all_outdated();
+            all_read_at = Instant::now();
+        }
+
+        // A store that is full or read-only can still report the usage.
+        let result = metering.save().await.and(metering.read_months().await);
+        if let (Err(error), false) = (&result, has_failed) {
+            tracing::warn!(%error, "tenants' usage not saved or read; the host tries again");
+        }
+        has_failed = result.is_err();
     }
 }

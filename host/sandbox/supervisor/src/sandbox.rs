@@ -135,13 +135,12 @@ impl Sandbox {
         tenants
     }
 
-    /// Takes what each tenant has used since the last call. Omits those that have used nothing.
+    /// Takes what each tenant has used since the last call. Omits the idle ones.
     #[must_use]
     pub fn take_metered(&self) -> Vec<(String, Metered)> {
         let all = self.shared.resources.tenants.all().into_iter();
-        let used = all.map(|tenant| (tenant.meter.take(), tenant));
-        let used = used.filter(|(used, _)| *used != Metered::default());
-        used.map(|(used, tenant)| (tenant.name.to_string(), used)).collect()
+        all.filter_map(|tenant| tenant.meter.take().map(|used| (tenant.name.to_string(), used)))
+            .collect()
     }
 
     /// Sets what a tenant may use in a month.

@@ -360,7 +360,7 @@ fn sample_subscriptions(statuses: &[SubscriptionStatus], scrape: &mut Scrape) {
 
     scrape.gauge(
         "pumphouse_subscription_paused",
-        "1 if the subscription is paused, or its tenant has used up a quota, else 0",
+        "1 if the subscription is paused, or its tenant has reached a monthly limit, else 0",
         statuses.map(|status| {
             f64::from(matches!(status.condition, Condition::Paused | Condition::OverQuota))
         }),

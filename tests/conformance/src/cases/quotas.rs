@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use pumphouse_contract::metering::Metered;
+use pumphouse_contract::ports::Actor;
 use tokio::time::sleep;
 
 use super::{Case, Holds, Verdict, ack, case, ensure_calls};
@@ -14,7 +15,7 @@ pub(super) const CASES: &[Case] = &[case!(
     "C-21",
     "",
     used_up,
-    "while a tenant's quota is used up, its messages wait at the broker, and lose no delivery"
+    "at a tenant's monthly limit, its messages wait at the broker, also after `resume`, and lose no delivery"
 )];
 
 async fn used_up(fixture: Fixture) -> Result<Verdict> {
@@ -28,6 +29,7 @@ async fn used_up(fixture: Fixture) -> Result<Verdict> {
     // A source may need a moment to end its stream.
     sleep(Duration::from_secs(1)).await;
 
+    host.runtime.subscriptions().set_paused(&host.name, false, Actor::Tenant).await?;
     queues.send("second", ack()).await?;
     sleep(Duration::from_secs(1)).await;
     ensure!(host.calls.counts("second").is_empty(), "the handler was called beyond its quota");

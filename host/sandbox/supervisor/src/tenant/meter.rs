@@ -7,6 +7,10 @@ use parking_lot::Mutex;
 use pumphouse_contract::CallUsage;
 use pumphouse_contract::metering::{Metered, micros};
 
+/// A worker without calls still uses a little processor time, and so does the check of a handler at
+/// a host's start. That alone must not cause writes to the store, or a bill.
+const MIN_CPU: Duration = Duration::from_millis(250);
+
 #[derive(Debug)]
 pub(crate) struct Meter(Mutex<State>);
 
@@ -59,8 +63,12 @@ impl Meter {
         self.0.lock().cpu()
     }
 
-    pub(crate) fn take(&self) -> Metered {
-        mem::take(&mut self.0.lock().new)
+    /// Leaves a little processor time for later if there is nothing else.
+    pub(crate) fn take(&self) -> Option<Metered> {
+        let new = &mut self.0.lock().new;
+        let is_idle =
+            new.cpu() < MIN_CPU && Metered { cpu_micros: 0, ..*new } == Metered::default();
+        (!is_idle).then(|| mem::take(new))
     }
 
     pub(crate) fn set_quota(&self, quota: Metered) {
@@ -114,10 +122,11 @@ mod tests {
         let call = CallUsage { cpu: Duration::from_micros(30), ..CallUsage::default() };
 
         meter.add_call(1, &call);
-        assert_eq!(meter.take().cpu_micros, 30);
+        assert_eq!(meter.take().unwrap().cpu_micros, 30);
         meter.add_measured_cpu(Duration::from_micros(70));
+        assert_eq!(meter.take(), None, "too little to be taken alone");
         meter.add_call(1, &call);
-        assert_eq!(meter.take().cpu_micros, 40);
+        assert_eq!(meter.take().unwrap().cpu_micros, 40);
     }
 
     #[test]

@@ -98,14 +98,16 @@ fn a_used_up_quota_outlasts_a_restart_and_stops_only_its_tenant() {
     let env = TestEnv::new(&config(2));
     let host = env.start();
     let mut ids = env.publish_all("acme", &[], &[reject_until_redriven(&done()), done(), done()]);
-    wait_for_condition(&host, "acme", "over-quota");
+    wait_for_condition(&host, "acme", "over-limit");
     assert_eq!(host.stop(), 0);
 
-    let host = env.start();
+    let host = env.spawn();
+    host.wait_until(TIMEOUT, "the start", || host.readiness() == 200);
+    wait_for_condition(&host, "acme", "over-limit");
     let status = env.command("status", &[]).ok().stdout;
-    assert!(status.contains("acme has used up its tenant's limits.monthly.calls"), "{status}");
+    assert!(status.contains("acme has reached its tenant's limits.monthly.calls"), "{status}");
     let redrive = env.dead_letters(&["redrive", "--all"]);
-    assert!(redrive.code == 1 && redrive.stdout.contains("monthly quota"), "{redrive:#?}");
+    assert!(redrive.code == 1 && redrive.stdout.contains("monthly limit"), "{redrive:#?}");
     host.wait_until_done(TIMEOUT, &[env.publish("beta", &done())]);
     assert_eq!((env.peek("acme").len(), &usage(&env, "acme")["calls"]), (1, &json!(2)));
 
@@ -139,7 +141,8 @@ fn a_bad_period_or_name_is_refused() {
     let _host = env.start();
 
     for (arguments, error) in [
-        (&["--since", "2027-02-30"][..], "expected a day such as"),
+        (&["--since", "2027-02-30"][..], "a day such as"),
+        (&["--since", "2027-01-31T12:00:00Z"], "whole days"),
         (&["--since", "2027-01-31", "--until", "2027-01-31"], "the day after its last one"),
         (&["--tenant", "typo"], "unknown tenant"),
     ] {

@@ -128,7 +128,7 @@ pub(super) fn use_up_quota(run: &Run<'_>, random: &mut StdRng) {
     run.revision.lock().has_tiny_quota = true;
     reload(run, random);
     let has_stopped =
-        |it: &Machine| it.status_of("subscriptions", "orders")["condition"] == "over-quota";
+        |it: &Machine| it.status_of("subscriptions", "orders")["condition"] == "over-limit";
     if !happens_within(RECOVERY_TIMEOUT, || run.machines.iter().any(has_stopped)) {
         run.report(Promise::Results, "a used-up quota stops nothing", String::new());
     }
