@@ -37,6 +37,11 @@ checks.positive_data_acceptance.expected-statuses = ["2xx", 404, 409, 422, 429]
 [[operations]]
 include-operation-id = "deploy"
 checks.positive_data_acceptance.expected-statuses = ["2xx", 400, 404, 409, 429]
+
+# Nor can it say that `until` must be after `since`.
+[[operations]]
+include-operation-id = "read_usage"
+checks.positive_data_acceptance.expected-statuses = ["2xx", 400, 404]
 "#;
 
 fn tool(name: &str) -> Command {
