@@ -98,8 +98,11 @@ impl Read for ComponentReader {
 
         let length = self.file.read(buffer)?;
         if self.remaining() == 0 {
+            // The time of the last change of metadata doesn't count. It also moves if another file
+            // is renamed to this one's name, which leaves the open file as it was.
             let now = current(self.file.get_ref())?;
-            self.has_changed = self.fingerprint != Some(now) || now.size != self.size;
+            let modified = self.fingerprint.map(|before| before.modified);
+            self.has_changed = modified != Some(now.modified) || now.size != self.size;
         }
         self.hasher.update(buffer.get(..length).unwrap_or_default());
         Ok(length)
@@ -144,6 +147,27 @@ mod tests {
         assert_eq!(fingerprints[0], Fingerprint::default());
         assert!(fingerprints.windows(2).all(|pair| pair[0] != pair[1]), "{fingerprints:?}");
         assert_eq!(fingerprints[3], Fingerprint::read(&path));
+    }
+
+    #[test]
+    fn a_file_that_is_replaced_during_a_read_is_read_whole_but_an_overwritten_one_fails() {
+        let dir = tempfile::tempdir().unwrap();
+        let (path, other) = (dir.path().join("a"), dir.path().join("b"));
+        let read_during = |change: &dyn Fn()| {
+            fs::write(&path, "12345").unwrap();
+            let mut reader = ComponentReader::open(&path, 5).unwrap();
+            reader.read_exact(&mut [0]).unwrap();
+            // Files' times move in steps of a few milliseconds.
+            std::thread::sleep(std::time::Duration::from_millis(20));
+            change();
+            reader.finish()
+        };
+
+        fs::write(&other, "67890").unwrap();
+        let replaced = read_during(&|| fs::rename(&other, &path).unwrap());
+        assert_eq!(replaced.unwrap(), crate::digest::sha256("12345"));
+        let overwritten = read_during(&|| fs::write(&path, "67890").unwrap());
+        assert!(matches!(overwritten, Err(ComponentError::FileChanged)));
     }
 
     #[test]
