@@ -57,8 +57,8 @@ pub trait EffectiveLimits: Send + Sync {
     /// The limits of the handler `tenant/name`, or `None` if the configuration doesn't have it.
     fn handler(&self, name: &str) -> Option<EffectiveHandler>;
 
-    /// The concurrency of each subscription, by its name.
-    fn concurrency(&self) -> BTreeMap<String, EffectiveConcurrency>;
+    /// The concurrency of each subscription, by its name. Only those of `tenant`, if given.
+    fn concurrency(&self, tenant: Option<&str>) -> BTreeMap<String, EffectiveConcurrency>;
 }
 
 fn write_row(f: &mut fmt::Formatter<'_>, name: &str, value: impl fmt::Display) -> fmt::Result {

@@ -5,6 +5,21 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+/// `limits.backlog` of a plan: how much may wait for one tenant.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BacklogLimit {
+    /// The number of messages.
+    pub messages: u64,
+    /// The sum of their sizes.
+    pub bytes: u64,
+}
+
+impl Default for BacklogLimit {
+    fn default() -> Self {
+        Self { messages: 10_000, bytes: 64 << 20 }
+    }
+}
+
 /// The limits of a handler. A call that exceeds `memory`, `cpu` or `deadline` ends with a fault
 /// that names the limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -200,6 +200,11 @@ pub trait Tenants: Send + Sync {
     /// All tenants that have limits or had handlers, sorted by name.
     fn list(&self) -> Vec<TenantStatus>;
 
+    /// One of them.
+    fn get(&self, name: &str) -> Option<TenantStatus> {
+        self.list().into_iter().find(|status| status.name == name)
+    }
+
     /// The isolation between the tenants that is in effect.
     fn isolation(&self) -> IsolationStatus;
 }

@@ -14,6 +14,7 @@ use super::sink::PublishError;
 use crate::activity::{Activity, UnreadQueue};
 use crate::future::BoxFuture;
 use crate::health::Results;
+use crate::names::tenant_of;
 use crate::store::StoreResult;
 use crate::{Message, Outgoing};
 
@@ -162,6 +163,11 @@ pub trait Subscriptions: Send + Sync {
     /// All subscriptions, sorted by name.
     fn list(&self) -> Vec<SubscriptionStatus>;
 
+    /// Those of one tenant.
+    fn list_of(&self, tenant: &str) -> Vec<SubscriptionStatus> {
+        self.list().into_iter().filter(|status| tenant_of(&status.handler) == tenant).collect()
+    }
+
     /// Why the configuration on disk isn't in use; `None` if it is.
     fn rejected_configuration(&self) -> Option<String>;
 
@@ -173,8 +179,8 @@ pub trait Subscriptions: Send + Sync {
     fn depths<'a>(&'a self, tenant: Option<&'a str>) -> BoxFuture<'a, BTreeMap<String, u64>>;
 
     /// Warnings about each subscription's queues: settings at the broker that are risky, or that
-    /// the host couldn't read. Each text includes a remedy.
-    fn warnings(&self) -> BTreeMap<String, Vec<String>> {
+    /// the host couldn't read. Each text includes a remedy. Only those of `tenant`, if given.
+    fn warnings(&self, _tenant: Option<&str>) -> BTreeMap<String, Vec<String>> {
         BTreeMap::new()
     }
 
@@ -219,6 +225,11 @@ pub struct HandlerStatus {
 pub trait Handlers: Send + Sync {
     /// All handlers, sorted by name.
     fn list(&self) -> Vec<HandlerStatus>;
+
+    /// Those of one tenant.
+    fn list_of(&self, tenant: &str) -> Vec<HandlerStatus> {
+        self.list().into_iter().filter(|status| tenant_of(&status.name) == tenant).collect()
+    }
 }
 
 /// A message in a queue of the embedded broker.

@@ -9,6 +9,7 @@
 //! each other, except that [`cluster`] hands out the parts that only a shared store has.
 //! [`migrations`] converts the records of older releases.
 
+pub mod backlogs;
 pub mod bookmarks;
 pub mod cluster;
 pub mod dead_letters;
@@ -18,6 +19,7 @@ pub mod migrations;
 pub mod pauses;
 pub mod queues;
 pub mod secrets;
+pub mod signups;
 pub mod tenants;
 pub mod timeline;
 pub mod tokens;
@@ -31,6 +33,7 @@ use pumphouse_contract::routing::BindingStates;
 use pumphouse_contract::scopes::Scopes;
 use pumphouse_contract::store::KeyStore;
 
+use crate::backlogs::Backlogs;
 use crate::bookmarks::Bookmarks;
 use crate::cluster::Cluster;
 use crate::dead_letters::Index;
@@ -38,6 +41,7 @@ use crate::logs::Logs;
 use crate::pauses::Pauses;
 use crate::queues::StoreQueues;
 use crate::secrets::Secrets;
+use crate::signups::Signups;
 use crate::tenants::TenantRecords;
 use crate::timeline::Timeline;
 use crate::tokens::Tokens;
@@ -68,6 +72,10 @@ pub struct Store {
     /// Which tenants are suspended, and which had a *reset*: an order to end their workers and
     /// delete their compiled code.
     pub tenants: Arc<dyn TenantRecords>,
+    /// The tenants on plans.
+    pub signups: Arc<dyn Signups>,
+    /// The messages that wait for them.
+    pub backlogs: Arc<dyn Backlogs>,
     /// The secrets that tenants have set.
     pub secrets: Arc<dyn Secrets>,
     /// The last log lines of each handler.

@@ -21,8 +21,11 @@ pub struct StoredSecrets {
 
 /// Remembers the secrets that tenants have set.
 pub trait Secrets: Send + Sync {
-    /// The revision of every document, by handler.
+    /// The revision of every document, by handler. Omits the tenants on plans.
     fn revisions(&self) -> StoreResult<'_, BTreeMap<String, i64>>;
+
+    /// The same for one tenant, which may be on a plan.
+    fn revisions_of(&self, tenant: String) -> StoreResult<'_, BTreeMap<String, i64>>;
 
     /// The documents of those handlers that have one, in any order.
     fn read(&self, handlers: Vec<String>) -> StoreResult<'_, Vec<StoredSecrets>>;

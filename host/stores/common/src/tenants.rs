@@ -32,6 +32,8 @@ pub enum Suspension {
     NoHost,
     /// The last host that ran the tenant has loaded a configuration without it.
     Removed,
+    /// The operator has suspended a tenant on a plan. Its [row](crate::signups) records that.
+    ByOperator,
 }
 
 impl Suspension {
@@ -41,6 +43,7 @@ impl Suspension {
         match self {
             Self::NoHost => "no-host",
             Self::Removed => "removed",
+            Self::ByOperator => "by-operator",
         }
     }
 
@@ -72,4 +75,9 @@ pub trait TenantRecords: Send + Sync {
 
     /// Gives the tenant a new [`TenantRecord::reset_id`].
     fn record_reset(&self, tenant: String) -> StoreResult<'_, ()>;
+
+    /// Erases a tenant's charts, and takes the [scopes](pumphouse_contract::scopes) of its marks
+    /// away from their subscriptions. The marks can't be found to erase them, but the scopes stay
+    /// reserved, so that no later tenant with this name gets them.
+    fn erase_activity(&self, tenant: String) -> StoreResult<'_, ()>;
 }

@@ -58,6 +58,15 @@ pub trait Tokens: Send + Sync {
     /// All tokens, sorted by name.
     fn list(&self) -> StoreResult<'_, Vec<Token>>;
 
+    /// The tokens of one tenant, sorted by name.
+    fn list_of(&self, tenant: String) -> StoreResult<'_, Vec<Token>>;
+
+    /// The tokens with these [hashes](hash), in any order.
+    fn find(&self, hashes: Vec<Vec<u8>>) -> StoreResult<'_, Vec<Token>>;
+
+    /// The tenants that have a token, and are on no plan.
+    fn tenants_without_plan(&self) -> StoreResult<'_, Vec<String>>;
+
     /// Adds a token. Returns `false` and changes nothing if its name is in use.
     fn add<'a>(&'a self, token: &'a Token) -> StoreResult<'a, bool>;
 

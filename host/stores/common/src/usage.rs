@@ -13,7 +13,8 @@ pub const MAX_PER_DAY: i64 = 1 << 48;
 pub struct UsageRow {
     /// The tenant's name.
     pub tenant: String,
-    /// The [id](crate::tenants::TenantRecord::id) of the tenant that has used this.
+    /// The [id](crate::tenants::TenantRecord::id) of the tenant that has used this. For a tenant on a
+    /// plan, [the id of its sign-up](crate::signups::Signup::id).
     pub tenant_id: i64,
     /// By the clock of the host.
     pub day: Day,

@@ -26,6 +26,7 @@
 //! `schema.sql`. The tests are in `tests/store` of the workspace, and also run on SQLite.
 
 pub mod advice;
+mod backlogs;
 mod batch;
 mod binding_states;
 mod bookmarks;
@@ -48,6 +49,7 @@ mod schema;
 mod scopes;
 mod secrets;
 mod sign_in_codes;
+mod signups;
 mod tenants;
 mod timeline;
 mod tokens;
@@ -60,6 +62,7 @@ use std::sync::Arc;
 use pumphouse_contract::TextError;
 use pumphouse_store::Store;
 
+use crate::backlogs::PostgresBacklogs;
 use crate::binding_states::PostgresBindingStates;
 use crate::bookmarks::PostgresBookmarks;
 use crate::cluster::PostgresCluster;
@@ -75,6 +78,7 @@ pub use crate::rehearsal::{RehearsalError, is_login_denied, rehearse};
 use crate::scopes::PostgresScopes;
 use crate::secrets::PostgresSecrets;
 use crate::sign_in_codes::PostgresSignInCodes;
+use crate::signups::PostgresSignups;
 use crate::tenants::PostgresTenants;
 use crate::timeline::PostgresTimeline;
 use crate::tokens::PostgresTokens;
@@ -151,6 +155,8 @@ pub async fn open(
         timeline: Arc::new(PostgresTimeline { writer: writer.clone(), reader: reader.clone() }),
         usage: Arc::new(PostgresUsage { writer, reader }),
         versions: Arc::new(PostgresVersions::new(&connector)),
+        signups: Arc::new(PostgresSignups::new(&connector)),
+        backlogs: Arc::new(PostgresBacklogs::new(&connector)),
         queues: Arc::new(PostgresQueues::new(&connector)),
         dead_letters: Arc::new(PostgresIndex::new(connector)),
         pauses: cluster.clone(),

@@ -43,7 +43,8 @@ const SELECT_LINES: &str = "
 /// Deletes the lines of tenant `$1`. Returns a row if there were any.
 const ERASE_TENANT: &str = "
     WITH counters AS (
-        DELETE FROM pumphouse.logs WHERE starts_with(handler, $1 || '/') RETURNING handler
+        DELETE FROM pumphouse.logs WHERE handler >= $1 || '/' AND handler < $1 || '0'
+        RETURNING handler
     ), lines AS (
         DELETE FROM pumphouse.log_lines WHERE handler = ANY (ARRAY(TABLE counters))
     )

@@ -7,7 +7,7 @@ use pumphouse_store::migrations::{self, DocumentRow, HistoryRow};
 use tokio_postgres::types::Type;
 use tokio_postgres::{Client, Error, Transaction};
 
-use crate::schema::{LOCK, VERSION, read_version};
+use crate::schema::{FUNCTIONS, LOCK, VERSION, read_version};
 
 /// A conversion may take long, but it must not keep the other hosts waiting while it is itself
 /// frozen, or waits for a backup to end.
@@ -58,6 +58,10 @@ pub(crate) async fn convert(client: &mut Client) -> Result<(), Error> {
     if found < 19 {
         sql.batch_execute(include_str!("migrations/19.sql")).await?;
     }
+    if found < 20 {
+        sql.batch_execute(include_str!("migrations/20.sql")).await?;
+    }
+    sql.batch_execute(FUNCTIONS).await?;
     sql.commit().await?;
 
     tracing::info!(from = found, to = VERSION, "store converted");

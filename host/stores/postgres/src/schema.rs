@@ -2,11 +2,16 @@
 
 use tokio_postgres::{Client, Error, GenericClient};
 
-/// The version of `schema.sql`. Each change to that file, or to the JSON in its tables, needs a
-/// higher version and a step in `migrations.rs`.
-pub(crate) const VERSION: i32 = 19;
+/// The version of `schema.sql` and [`FUNCTIONS`]. Each change to them, or to the JSON in the tables,
+/// needs a higher version. A change to the tables or their JSON also needs a step in `migrations.rs`.
+pub(crate) const VERSION: i32 = 20;
 /// The oldest version that this program converts.
 pub(crate) const FIRST_VERSION: i32 = 16;
+
+/// Creates or replaces the functions for tenants on plans. Runs after `schema.sql`, and at the end of
+/// each conversion.
+pub(crate) const FUNCTIONS: &str =
+    concat!(include_str!("signups/functions.sql"), include_str!("backlogs/functions.sql"));
 
 /// An advisory lock, so that only one host creates or converts the tables. The number is "PUMP" in
 /// ASCII.
@@ -52,7 +57,7 @@ pub(crate) async fn create_if_new(client: &mut Client) -> Result<i32, Error> {
     }
 
     let record = format!("INSERT INTO pumphouse.migrations (version) VALUES ({VERSION})");
-    for statements in [CREATE_SCHEMA, include_str!("schema.sql"), &record] {
+    for statements in [CREATE_SCHEMA, include_str!("schema.sql"), FUNCTIONS, &record] {
         transaction.batch_execute(statements).await?;
     }
     transaction.commit().await?;

@@ -1,3 +1,6 @@
+-- With the collation "C", the names that start with `tenant/` are one range of an index: from
+-- `tenant/` up to `tenant0`, because `0` is the character after the slash.
+
 -- A key is either locked or marked as handled. After `expires_at`, the row means nothing.
 CREATE TABLE pumphouse.keys (
     -- A hash, because a sender chooses the length and the bytes of a key.
@@ -202,7 +205,9 @@ CREATE TABLE pumphouse.tokens (
     -- Milliseconds since 1970.
     created_at bigint NOT NULL,
     -- Null if the token doesn't expire.
-    expires_at bigint
+    expires_at bigint,
+    -- Whether the tenant is in `signups`. Triggers set it.
+    is_on_plan boolean NOT NULL DEFAULT false
 );
 
 -- The codes with which the web UI signs in. Without a code, a row reveals no token.
@@ -221,17 +226,19 @@ CREATE INDEX ON pumphouse.sign_in_codes (token_name);
 -- The versions and the settings of handlers.
 CREATE TABLE pumphouse.histories (
     -- `tenant/name`
-    handler text PRIMARY KEY,
+    handler text COLLATE "C" PRIMARY KEY,
     -- For compare-and-set.
     revision bigint NOT NULL,
     -- JSON. Every host reads `desired` once a second, so it is a copy of that part of `history`.
     desired text NOT NULL,
-    history text NOT NULL
+    history text NOT NULL,
+    -- Whether the tenant is in `signups`. Triggers set it.
+    is_on_plan boolean NOT NULL DEFAULT false
 );
 
 -- Components, in chunks of 1 MiB. Handlers share none, so a digest is of no use to another tenant.
 CREATE TABLE pumphouse.component_chunks (
-    handler text,
+    handler text COLLATE "C",
     digest text,
     -- Starts at 0.
     position bigint,
@@ -254,7 +261,7 @@ CREATE TABLE pumphouse.tenants (
 
 -- Which subscription uses which of a handler's scopes of marks.
 CREATE TABLE pumphouse.scopes (
-    handler text,
+    handler text COLLATE "C",
     first_name text,
     subscription text NOT NULL,
     source text NOT NULL,
@@ -266,21 +273,23 @@ CREATE TABLE pumphouse.bookmarks (name text PRIMARY KEY, position text NOT NULL)
 
 -- The secrets that tenants have set. The hosts encrypt their values in the document.
 CREATE TABLE pumphouse.secrets (
-    handler text PRIMARY KEY,
+    handler text COLLATE "C" PRIMARY KEY,
     -- Random, and new at each write.
     revision bigint NOT NULL,
-    document text NOT NULL
+    document text NOT NULL,
+    -- Whether the tenant is in `signups`. Triggers set it.
+    is_on_plan boolean NOT NULL DEFAULT false
 );
 
 -- The number of each handler's last line.
 CREATE TABLE pumphouse.logs (
-    handler text PRIMARY KEY,
+    handler text COLLATE "C" PRIMARY KEY,
     last_number bigint NOT NULL
 );
 
 -- A ring for each handler: a new line overwrites the oldest one.
 CREATE TABLE pumphouse.log_lines (
-    handler text,
+    handler text COLLATE "C",
     -- The number, modulo the size of the ring.
     slot bigint,
     number bigint NOT NULL,
@@ -307,14 +316,14 @@ CREATE TABLE pumphouse.timeline (
 
 -- The last version that any host has reported for each handler.
 CREATE TABLE pumphouse.timeline_versions (
-    handler text PRIMARY KEY,
+    handler text COLLATE "C" PRIMARY KEY,
     digest text NOT NULL
 );
 
 CREATE TABLE pumphouse.timeline_deployments (
     id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
     minute bigint NOT NULL,
-    handler text NOT NULL,
+    handler text COLLATE "C" NOT NULL,
     digest text NOT NULL
 );
 
@@ -333,3 +342,74 @@ CREATE TABLE pumphouse.usage (
 
 -- The last batch of usage that each start of a host has added.
 CREATE TABLE pumphouse.usage_writers (writer bigint PRIMARY KEY, last_batch bigint NOT NULL);
+
+-- The tenants on plans. `signups/functions.sql` has their functions and triggers.
+CREATE TABLE pumphouse.signups (
+    name text COLLATE "C" PRIMARY KEY,
+    id bigint NOT NULL,
+    plan text NOT NULL,
+    -- `active`, `suspended` or `erasing`.
+    state text NOT NULL,
+    reset_id bigint NOT NULL,
+    revision bigint NOT NULL,
+    -- An object, with true for the operator's pauses and false for the tenant's.
+    pauses jsonb NOT NULL,
+    backlog bigint NOT NULL DEFAULT 0,
+    backlog_bytes bigint NOT NULL DEFAULT 0,
+    -- The host that has leased the tenant, and hasn't released it.
+    host bigint,
+    -- When a host must lease the tenant. If it has a host, that is the end of the lease.
+    wake_at timestamptz,
+    -- From the last release: the queues that aren't blocked, when to try the others again, and the
+    -- host's configuration. Null if no queue is blocked.
+    open_queues text[],
+    retry_at timestamptz,
+    configuration text,
+    -- The last position that was imported from another store.
+    imported_position bigint NOT NULL DEFAULT 0
+-- With room in its page, a row's counts change without new index entries.
+) WITH (fillfactor = 70);
+CREATE INDEX signups_by_wake_time ON pumphouse.signups (wake_at)
+WHERE state = 'active' AND wake_at IS NOT NULL;
+
+-- The number of tenants on each plan.
+CREATE TABLE pumphouse.plans (name text PRIMARY KEY, tenants bigint NOT NULL);
+
+-- When each name was last erased, in milliseconds since 1970.
+CREATE TABLE pumphouse.erasures (name text COLLATE "C" PRIMARY KEY, erased_at bigint NOT NULL);
+CREATE INDEX erasures_by_time ON pumphouse.erasures (erased_at);
+
+-- The messages of all backlogs. No two indexes start with the same column, so each statement has
+-- only one plan. `backlogs/functions.sql` has their functions.
+CREATE TABLE pumphouse.backlog_messages (
+    position bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+    tenant_id bigint NOT NULL,
+    queue text COLLATE "C" NOT NULL,
+    -- A hash of the tenant, the queue and the ordering key. Null if the order doesn't matter.
+    key bytea,
+    size bigint NOT NULL,
+    -- Null while an older message has the same key.
+    due_at timestamptz,
+    deliveries bigint NOT NULL,
+    -- Milliseconds since 1970.
+    first_received_at bigint,
+    -- Identifies the last delivery, and says whether `deliveries` includes it.
+    token bigint,
+    is_counted boolean NOT NULL DEFAULT false,
+    -- The message apart from its body, in JSON.
+    envelope bytea NOT NULL,
+    body bytea NOT NULL
+) WITH (autovacuum_vacuum_scale_factor = 0.02);
+CREATE INDEX backlog_messages_by_due_time
+ON pumphouse.backlog_messages (tenant_id, queue, due_at, position);
+CREATE INDEX backlog_messages_by_key ON pumphouse.backlog_messages (key, position)
+WHERE key IS NOT NULL;
+
+-- Hosts poll these three tables, and must not read the rows of the tenants on plans.
+CREATE INDEX histories_without_plan ON pumphouse.histories (handler) WHERE NOT is_on_plan;
+CREATE INDEX secrets_without_plan ON pumphouse.secrets (handler) WHERE NOT is_on_plan;
+CREATE INDEX tokens_without_plan ON pumphouse.tokens (name) WHERE NOT is_on_plan;
+
+CREATE INDEX tokens_by_hash ON pumphouse.tokens (hash);
+CREATE INDEX tokens_by_expiry ON pumphouse.tokens (expires_at) WHERE expires_at IS NOT NULL;
+CREATE INDEX timeline_deployments_by_handler ON pumphouse.timeline_deployments (handler);

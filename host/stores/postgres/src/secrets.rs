@@ -9,7 +9,12 @@ use pumphouse_store::secrets::{Secrets, StoredSecrets};
 use crate::database::{Database, Result, Row};
 use crate::parameter::Parameter;
 
-const SELECT_REVISIONS: &str = "SELECT handler, revision FROM pumphouse.secrets";
+const SELECT_REVISIONS: &str =
+    "SELECT handler, revision FROM pumphouse.secrets WHERE NOT is_on_plan";
+
+const SELECT_REVISIONS_OF: &str = "
+    SELECT handler, revision FROM pumphouse.secrets
+    WHERE handler >= $1 || '/' AND handler < $1 || '0'";
 
 const SELECT_DOCUMENTS: &str =
     "SELECT handler, revision, document FROM pumphouse.secrets WHERE handler = ANY ($1)";
@@ -30,6 +35,13 @@ impl Secrets for PostgresSecrets {
     fn revisions(&self) -> StoreResult<'_, BTreeMap<String, i64>> {
         Box::pin(async {
             let rows = self.database.query(SELECT_REVISIONS, &[]).await?;
+            rows.iter().map(read_revision).collect()
+        })
+    }
+
+    fn revisions_of(&self, tenant: String) -> StoreResult<'_, BTreeMap<String, i64>> {
+        Box::pin(async move {
+            let rows = self.database.query(SELECT_REVISIONS_OF, &[&tenant]).await?;
             rows.iter().map(read_revision).collect()
         })
     }

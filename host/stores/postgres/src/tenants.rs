@@ -23,6 +23,25 @@ const RECORD_RESET: &str = "
     INSERT INTO pumphouse.tenants (name, reset_id) VALUES ($1, $2)
     ON CONFLICT (name) DO UPDATE SET reset_id = $2";
 
+/// `minutes` finds each minute in the timeline's primary key, so that only the tenant's series are
+/// read.
+const ERASE_ACTIVITY: &str = "
+    WITH RECURSIVE minutes (number) AS (
+        SELECT min(minute) FROM pumphouse.timeline
+        UNION ALL
+        SELECT (SELECT min(minute) FROM pumphouse.timeline WHERE minute > number) FROM minutes
+        WHERE number IS NOT NULL
+    ), series AS (
+        DELETE FROM pumphouse.timeline
+        WHERE minute = ANY (ARRAY(TABLE minutes)) AND series >= $1 || '/' AND series < $1 || '0'
+    ), versions AS (
+        DELETE FROM pumphouse.timeline_versions WHERE handler >= $1 || '/' AND handler < $1 || '0'
+    ), deployments AS (
+        DELETE FROM pumphouse.timeline_deployments WHERE handler >= $1 || '/' AND handler < $1 || '0'
+    )
+    UPDATE pumphouse.scopes SET subscription = '', source = ''
+    WHERE handler >= $1 || '/' AND handler < $1 || '0'";
+
 pub(crate) struct PostgresTenants {
     pub(crate) database: Arc<Database>,
 }
@@ -61,6 +80,10 @@ impl TenantRecords for PostgresTenants {
             let reset_id: i64 = rand::random();
             self.database.query(RECORD_RESET, &[&tenant, &reset_id]).await.map(drop)
         })
+    }
+
+    fn erase_activity(&self, tenant: String) -> StoreResult<'_, ()> {
+        Box::pin(async move { self.database.query(ERASE_ACTIVITY, &[&tenant]).await.map(drop) })
     }
 }
 

@@ -70,7 +70,7 @@ const REPORT_VERSIONS: &str = "
 
 const SELECT_DEPLOYMENTS: &str = "
     SELECT minute, handler, digest FROM pumphouse.timeline_deployments
-    WHERE $1 IS NULL OR starts_with(handler, $1 || '/') ORDER BY id DESC LIMIT $2";
+    WHERE $1 IS NULL OR (handler >= $1 || '/' AND handler < $1 || '0') ORDER BY id DESC LIMIT $2";
 
 /// Has two pools, so that slow reads can't delay writes until the host drops rows.
 pub(crate) struct PostgresTimeline {

@@ -20,7 +20,9 @@ const ADD: &str = "
     INSERT INTO pumphouse.usage AS known
     SELECT * FROM unnest($4, $5, $6, $7, $8, $9, $10, $11) AS new (tenant, tenant_id)
     WHERE EXISTS (TABLE new_batch)
-        AND tenant_id = coalesce((SELECT id FROM pumphouse.tenants WHERE name = tenant), 0)
+        AND tenant_id = coalesce(
+            (SELECT id FROM pumphouse.signups WHERE name = tenant),
+            (SELECT id FROM pumphouse.tenants WHERE name = tenant), 0)
     ORDER BY 1, 2, 3
     ON CONFLICT (tenant, tenant_id, day) DO UPDATE SET
         calls = least(known.calls + excluded.calls, $3),
@@ -34,9 +36,11 @@ const SUM: &str = "
     SELECT tenant, sum(calls)::bigint AS calls, sum(cpu_micros)::bigint AS cpu_micros,
         sum(requests)::bigint AS requests, sum(sent_bytes)::bigint AS sent_bytes,
         sum(published_bytes)::bigint AS published_bytes
-    FROM pumphouse.usage LEFT JOIN pumphouse.tenants ON name = tenant COLLATE \"default\"
-    WHERE ($1 IS NULL OR tenant = ANY ($1)) AND tenant_id = coalesce(id, 0)
-        AND day >= $2 AND day < $3 AND tenant > $4
+    FROM pumphouse.usage
+    WHERE ($1 IS NULL OR tenant = ANY ($1)) AND day >= $2 AND day < $3 AND tenant > $4
+        AND tenant_id = coalesce(
+            (SELECT id FROM pumphouse.signups WHERE name = tenant),
+            (SELECT id FROM pumphouse.tenants WHERE name = tenant COLLATE \"default\"), 0)
     GROUP BY tenant ORDER BY tenant LIMIT $5";
 
 const ERASE: &str = "

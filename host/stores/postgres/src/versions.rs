@@ -20,7 +20,12 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(20);
 const LIST: &str = "
     SELECT (date_part('epoch', now()) * 1000)::bigint AS now,
         coalesce(json_object_agg(handler, desired::json)::text, '{}') AS value
-    FROM pumphouse.histories";
+    FROM pumphouse.histories WHERE NOT is_on_plan";
+
+const LIST_OF_TENANT: &str = "
+    SELECT (date_part('epoch', now()) * 1000)::bigint AS now,
+        coalesce(json_object_agg(handler, desired::json)::text, '{}') AS value
+    FROM pumphouse.histories WHERE handler >= $1 || '/' AND handler < $1 || '0'";
 
 const SELECT_HISTORY: &str = "
     SELECT (date_part('epoch', now()) * 1000)::bigint AS now,
@@ -58,7 +63,7 @@ const SELECT_CHUNK: &str = "
 /// reading its bytes.
 const SELECT_SIZES: &str = "
     SELECT handler, digest, sum(octet_length(bytes)) AS size FROM pumphouse.component_chunks
-    WHERE starts_with(handler, $1 || '/') GROUP BY handler, digest";
+    WHERE handler >= $1 || '/' AND handler < $1 || '0' GROUP BY handler, digest";
 
 pub(crate) struct PostgresVersions {
     /// For reading histories. It is a separate pool, so that reads don't wait behind the transfer
@@ -96,6 +101,13 @@ impl Versions for PostgresVersions {
         Box::pin(async {
             let row = self.reads.query_one(LIST, &[]).await?;
             self.read_snapshot(&row, |json| serde_json::from_str(json))
+        })
+    }
+
+    fn list_of(&self, tenant: String) -> StoreResult<'_, BTreeMap<String, DesiredState>> {
+        Box::pin(async move {
+            let row = self.reads.query_one(LIST_OF_TENANT, &[&tenant]).await?;
+            Ok(self.read_snapshot(&row, |json| serde_json::from_str(json))?.value)
         })
     }
 

@@ -21,6 +21,9 @@ const SETTINGS: &str = "
     PRAGMA auto_vacuum = FULL; PRAGMA secure_delete = ON; PRAGMA foreign_keys = ON;
     PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA journal_size_limit = 16777216;";
 
+/// More than any file has, so that no statement is compiled twice.
+const MAX_CACHED_STATEMENTS: usize = 128;
+
 pub(crate) struct LazyDatabase {
     /// Empty for a temporary file.
     pub(crate) path: PathBuf,
@@ -46,6 +49,7 @@ impl LazyDatabase {
                     Some(connection) => connection,
                     None => connect(&path, SETTINGS, schema)?,
                 };
+                connection.set_prepared_statement_cache_capacity(MAX_CACHED_STATEMENTS);
                 let answer = request(&mut connection)?;
                 *open = Some(connection);
                 Ok(answer)

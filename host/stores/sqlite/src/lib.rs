@@ -3,8 +3,9 @@
 //!
 //! Four modules have a SQLite file each, so that they don't delay each other. `keys` records which
 //! messages were handled, and by which handlers. `queues` has the host's own queues, `dead_letters`
-//! has the index of dead letters, and `tenants` has what tenants store. `pauses` uses plain files.
-//! Locks are in memory, because no other process uses the directory.
+//! has the index of dead letters, and `tenants` has what tenants store, and the backlogs of those
+//! on plans. `pauses` uses plain files. Locks are in memory, because no other process uses the
+//! directory.
 //!
 //! These modules don't use each other. `transfer` reads all of them, to move their data into a
 //! shared store. Below them are `connection`, `error`, `lazy`, `space` and `time`.
@@ -106,6 +107,8 @@ fn open_with(directory: &Path, for_messages: Option<&Path>) -> Result<Store, Sto
         queues: Arc::new(SqliteQueues::new(for_messages)),
         pauses: Arc::new(PauseFiles::new(directory)),
         tenants: tenants.clone(),
+        signups: tenants.clone(),
+        backlogs: tenants.clone(),
         scopes: tenants.clone(),
         bookmarks: tenants.clone(),
         secrets: tenants.clone(),

@@ -22,3 +22,10 @@ pub(crate) fn to_sql(at: Timestamp) -> i64 {
 pub(crate) fn from_sql(millis: i64) -> Timestamp {
     Timestamp(millis.unsigned_abs())
 }
+
+/// Microseconds since 1970. Waiting tenants and messages are sorted by their times, and
+/// milliseconds would often be equal.
+pub(crate) fn now_micros() -> i64 {
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    now.as_micros().try_into().unwrap_or(i64::MAX)
+}

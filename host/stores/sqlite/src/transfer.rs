@@ -120,8 +120,8 @@ pub async fn move_to(directory: &Path, shared: &Store) -> Result<(), StoreError>
     }
     tracing::info!(folder = %directory.display(), "moving state to the shared store");
 
-    copy_pauses(directory, &*shared.pauses).await?;
     copy_tenants(directory, shared).await?;
+    copy_pauses(directory, &*shared.pauses).await?;
     copy_queues(directory, &*shared.queues).await?;
     let marks = copy_keys(&path, shared).await?;
     let dead_letters =
@@ -153,6 +153,9 @@ async fn copy_tenants(directory: &Path, shared: &Store) -> Result<(), StoreError
     }
 
     let own = TenantDatabase::new(directory);
+    // First, because usage needs the tenants' ids, and because it may refuse the move.
+    own.copy_signups(shared).await?;
+    own.copy_backlogs(&*shared.backlogs).await?;
     for token in Tokens::list(&own).await? {
         shared.tokens.add(&token).await?;
     }
@@ -167,10 +170,12 @@ async fn copy_tenants(directory: &Path, shared: &Store) -> Result<(), StoreError
     copy_versions(&own, &*shared.versions).await
 }
 
-async fn copy_versions(own: &dyn Versions, shared: &dyn Versions) -> Result<(), StoreError> {
-    let (handlers, known) = (own.list().await?.value, shared.list().await?.value);
+async fn copy_versions(own: &TenantDatabase, shared: &dyn Versions) -> Result<(), StoreError> {
+    for handler in &own.handlers_with_history().await? {
+        if shared.history(handler).await?.value.desired.revision > 0 {
+            continue;
+        }
 
-    for handler in handlers.keys().filter(|handler| !known.contains_key(*handler)) {
         let history = own.history(handler).await?.value;
         for digest in history.digests() {
             let mut index = 0;

@@ -31,6 +31,7 @@ mod jobs;
 mod locks;
 mod logs;
 mod pauses;
+mod plans;
 mod positions;
 mod queues;
 mod secrets;

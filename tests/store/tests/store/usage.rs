@@ -26,7 +26,7 @@ pub(crate) async fn add(store: &Store, writer: i64, number: i64, rows: &[UsageRo
     store.usage.add(UsageBatch { writer, number, rows: rows.to_vec() }).await.unwrap();
 }
 
-fn january() -> UsageQuery {
+pub(crate) fn january() -> UsageQuery {
     let days = "2027-01-01".parse().unwrap().."2027-02-01".parse().unwrap();
     UsageQuery { tenants: None, days, after: String::new(), limit: 10 }
 }

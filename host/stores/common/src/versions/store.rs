@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::store::{StoreError, StoreResult};
 
 use super::{
@@ -23,8 +22,11 @@ pub struct Snapshot<T> {
 /// The histories and components of all handlers, by `tenant/name`. Each handler has its own copy of
 /// a component, so a tenant can't get another tenant's code by knowing its digest.
 pub trait Versions: Send + Sync {
-    /// The desired state of each handler that has a history.
+    /// The desired state of each handler that has a history. Omits the tenants on plans.
     fn list(&self) -> StoreResult<'_, Snapshot<BTreeMap<String, DesiredState>>>;
+
+    /// The same for one tenant, which may be on a plan.
+    fn list_of(&self, tenant: String) -> StoreResult<'_, BTreeMap<String, DesiredState>>;
 
     /// A handler's history. It is empty before the first deployment.
     fn history<'a>(&'a self, handler: &'a str) -> StoreResult<'a, Snapshot<History>>;
@@ -121,8 +123,8 @@ impl dyn Versions {
     /// # Errors
     /// The store failed. It is safe to repeat the call.
     pub async fn erase_tenant(&self, tenant: &str) -> Result<bool, StoreError> {
-        let mut handlers = self.list().await?.value;
-        handlers.retain(|name, desired| tenant_of(name) == tenant && desired.has_data());
+        let mut handlers = self.list_of(tenant.to_owned()).await?;
+        handlers.retain(|_, desired| desired.has_data());
         for handler in self.sizes(tenant).await?.into_keys() {
             handlers.entry(handler).or_default();
         }

@@ -6,7 +6,7 @@ use pumphouse_contract::store::{StoreError, StoreResult};
 use pumphouse_store::logs::{Logs, MAX_LINES, StoredLine};
 use rusqlite::{Connection, Result, Row, params};
 
-use super::TenantDatabase;
+use super::{TenantDatabase, names_of};
 
 const SELECT_LAST_NUMBER: &str = "SELECT coalesce(max(number), 0) FROM log_lines WHERE handler = ?";
 const SELECT_LINES: &str =
@@ -14,7 +14,7 @@ const SELECT_LINES: &str =
 const SELECT_HANDLERS: &str = "SELECT DISTINCT handler FROM log_lines";
 const INSERT: &str = "INSERT INTO log_lines VALUES (?, ?, ?)";
 const DELETE_OLD: &str = "DELETE FROM log_lines WHERE handler = ? AND number <= ?";
-const DELETE_TENANT: &str = "DELETE FROM log_lines WHERE instr(handler, ? || '/') = 1";
+const DELETE_TENANT: &str = "DELETE FROM log_lines WHERE handler >= ? AND handler < ?";
 
 impl Logs for TenantDatabase {
     fn append(&self, lines: BTreeMap<String, Vec<String>>) -> StoreResult<'_, ()> {
@@ -37,7 +37,7 @@ impl Logs for TenantDatabase {
     }
 
     fn erase_tenant(&self, tenant: String) -> StoreResult<'_, bool> {
-        self.run(move |sql| Ok(sql.execute(DELETE_TENANT, [tenant])? > 0))
+        self.run(move |sql| Ok(sql.execute(DELETE_TENANT, names_of(&tenant))? > 0))
     }
 }
 

@@ -74,6 +74,11 @@ pub(super) fn add_usage(sql: &Transaction<'_>) -> Result<()> {
     )
 }
 
+/// From 9 to 10.
+pub(super) fn add_signups(sql: &Transaction<'_>) -> Result<()> {
+    sql.execute_batch(include_str!("migrations/10.sql"))
+}
+
 fn select<T>(
     sql: &Transaction<'_>,
     statement: &str,

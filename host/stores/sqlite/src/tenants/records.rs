@@ -7,7 +7,8 @@ use pumphouse_contract::store::StoreResult;
 use pumphouse_store::tenants::{Suspension, TenantRecord, TenantRecords};
 use rusqlite::{Result, Row, params};
 
-use super::TenantDatabase;
+use super::{TenantDatabase, names_of};
+use crate::connection::truncate_log;
 
 const ADD: &str = "INSERT OR IGNORE INTO tenants VALUES (?, ?, ?, ?)";
 
@@ -18,6 +19,20 @@ const REPLACE_SUSPENSION: &str = "
 const RECORD_RESET: &str = "
     INSERT INTO tenants (name, reset_id) VALUES (?, random())
     ON CONFLICT (name) DO UPDATE SET reset_id = random()";
+
+/// The first statement finds each minute in the primary key, and then only the tenant's series.
+const ERASE_ACTIVITY: [&str; 4] = [
+    "WITH RECURSIVE minutes (number) AS (
+        SELECT min(minute) FROM timeline
+        UNION ALL
+        SELECT (SELECT min(minute) FROM timeline WHERE minute > number) FROM minutes
+        WHERE number IS NOT NULL
+    )
+    DELETE FROM timeline WHERE minute IN minutes AND series >= ? AND series < ?",
+    "DELETE FROM timeline_versions WHERE handler >= ? AND handler < ?",
+    "DELETE FROM timeline_deployments WHERE handler >= ? AND handler < ?",
+    "UPDATE scopes SET subscription = '', source = '' WHERE handler >= ? AND handler < ?",
+];
 
 impl TenantRecords for TenantDatabase {
     fn list(&self) -> StoreResult<'_, BTreeMap<String, TenantRecord>> {
@@ -49,6 +64,19 @@ impl TenantRecords for TenantDatabase {
 
     fn record_reset(&self, tenant: String) -> StoreResult<'_, ()> {
         self.run(move |sql| sql.execute(RECORD_RESET, [tenant]).map(drop))
+    }
+
+    fn erase_activity(&self, tenant: String) -> StoreResult<'_, ()> {
+        self.run(move |sql| {
+            let transaction = sql.transaction()?;
+            for statement in ERASE_ACTIVITY {
+                transaction.execute(statement, names_of(&tenant))?;
+            }
+            transaction.commit()?;
+            // Fails while a backup reads the file. The next erasure then empties the log.
+            let _ = truncate_log(sql);
+            Ok(())
+        })
     }
 }
 

@@ -13,7 +13,7 @@ use pumphouse_store::timeline::{
 use rusqlite::{Connection, Result, Row, params};
 use serde_json::json;
 
-use super::TenantDatabase;
+use super::{TenantDatabase, names_of};
 use crate::time::now;
 
 const INSERT: &str = "INSERT OR IGNORE INTO timeline VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
@@ -34,9 +34,11 @@ const SET_VERSION: &str = "
     INSERT INTO timeline_versions VALUES (?, ?)
     ON CONFLICT (handler) DO UPDATE SET digest = excluded.digest WHERE digest != excluded.digest";
 const INSERT_DEPLOYMENT: &str = "INSERT INTO timeline_deployments VALUES (NULL, ?, ?, ?)";
-const SELECT_DEPLOYMENTS: &str = "
-    SELECT minute, handler, digest FROM timeline_deployments
-    WHERE ?1 IS NULL OR instr(handler, ?1 || '/') = 1 ORDER BY id DESC LIMIT ?2";
+const SELECT_DEPLOYMENTS: &str =
+    "SELECT minute, handler, digest FROM timeline_deployments ORDER BY id DESC LIMIT ?";
+const SELECT_DEPLOYMENTS_OF: &str = "
+    SELECT minute, handler, digest FROM timeline_deployments INDEXED BY timeline_deployments_by_handler
+    WHERE handler >= ? AND handler < ? ORDER BY id DESC LIMIT ?";
 
 impl Timeline for TenantDatabase {
     fn add(&self, host: i64, rows: Vec<MinuteRow>) -> StoreResult<'_, Timestamp> {
@@ -74,8 +76,12 @@ impl Timeline for TenantDatabase {
 
     fn deployments(&self, tenant: Option<String>) -> StoreResult<'_, Vec<DeploymentRow>> {
         self.run(move |sql| {
-            let mut select = sql.prepare_cached(SELECT_DEPLOYMENTS)?;
-            select.query_map(params![tenant, MAX_DEPLOYMENTS], read_deployment)?.collect()
+            let Some([from, to]) = tenant.as_deref().map(names_of) else {
+                let mut select = sql.prepare_cached(SELECT_DEPLOYMENTS)?;
+                return select.query_map([MAX_DEPLOYMENTS], read_deployment)?.collect();
+            };
+            let mut select = sql.prepare_cached(SELECT_DEPLOYMENTS_OF)?;
+            select.query_map((from, to, MAX_DEPLOYMENTS), read_deployment)?.collect()
         })
     }
 }

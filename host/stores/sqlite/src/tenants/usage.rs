@@ -17,7 +17,8 @@ const RECORD_BATCH: &str = "
 
 const ADD: &str = "
     INSERT INTO usage SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8
-    WHERE ?2 = coalesce((SELECT id FROM tenants WHERE name = ?1), 0)
+    WHERE ?2 = coalesce(
+        (SELECT id FROM signups WHERE name = ?1), (SELECT id FROM tenants WHERE name = ?1), 0)
     ON CONFLICT (tenant, tenant_id, day) DO UPDATE SET
         calls = min(calls + ?4, ?9), cpu_micros = min(cpu_micros + ?5, ?9),
         requests = min(requests + ?6, ?9), sent_bytes = min(sent_bytes + ?7, ?9),
@@ -26,9 +27,9 @@ const ADD: &str = "
 const RENEW_ID: &str = "
     INSERT INTO tenants (name, id) VALUES (?, random()) ON CONFLICT (name) DO UPDATE SET id = random()";
 
-const SELECT_ALL: &str = "
-    SELECT calls, cpu_micros, requests, sent_bytes, published_bytes, tenant, day
-    FROM usage ORDER BY day, tenant";
+/// Hides the rows of a tenant of the configuration whose name has signed up since.
+const HAS_CURRENT_ID: &str = "tenant_id = coalesce(
+    (SELECT id FROM signups WHERE name = tenant), (SELECT id FROM tenants WHERE name = tenant), 0)";
 
 const ROWS_PER_BATCH: usize = 1_000;
 
@@ -71,6 +72,7 @@ impl DailyUsage for TenantDatabase {
         let select = format!(
             "SELECT sum(calls), sum(cpu_micros), sum(requests), sum(sent_bytes), sum(published_bytes), tenant
             FROM usage WHERE {is_wanted} AND day >= ?2 AND day < ?3 AND tenant > ?4
+                AND {HAS_CURRENT_ID}
             GROUP BY tenant ORDER BY tenant LIMIT ?5"
         );
 
@@ -100,13 +102,17 @@ impl TenantDatabase {
             // None of this file's writers has written to the shared store.
             let any_writer = "SELECT coalesce(min(writer), 0) FROM usage_writers";
             let writer = sql.query_row(any_writer, [], |row| row.get(0))?;
-            let rows =
-                sql.prepare(SELECT_ALL)?.query_map([], read_row)?.collect::<Result<Vec<_>>>();
+            let select = format!(
+                "SELECT calls, cpu_micros, requests, sent_bytes, published_bytes, tenant, day,
+                    coalesce((SELECT id FROM signups WHERE name = tenant), 0) AS signup_id
+                FROM usage WHERE {HAS_CURRENT_ID} ORDER BY day, tenant"
+            );
+            let rows = sql.prepare(&select)?.query_map([], read_row)?.collect::<Result<Vec<_>>>();
             Ok((writer, rows?))
         });
         let ((writer, mut rows), records) = (own.await?, shared.tenants.list().await?);
 
-        for row in &mut rows {
+        for row in rows.iter_mut().filter(|row| row.tenant_id == 0) {
             row.tenant_id = records.get(&row.tenant).map_or(0, |record| record.id);
         }
         for (number, rows) in (1..).zip(rows.chunks(ROWS_PER_BATCH)) {
@@ -116,12 +122,17 @@ impl TenantDatabase {
     }
 }
 
-/// Leaves the tenant's id at 0.
+/// Leaves the tenant's id at 0, unless it is on a plan.
 fn read_row(row: &Row<'_>) -> Result<UsageRow> {
     let day = row.get::<_, String>("day")?.parse();
     let day =
         day.map_err(|text: &str| Error::FromSqlConversionFailure(6, Type::Text, text.into()))?;
-    Ok(UsageRow { tenant: row.get("tenant")?, tenant_id: 0, day, used: read_figures(row)? })
+    Ok(UsageRow {
+        tenant: row.get("tenant")?,
+        tenant_id: row.get("signup_id")?,
+        day,
+        used: read_figures(row)?,
+    })
 }
 
 /// Reads the first five columns.

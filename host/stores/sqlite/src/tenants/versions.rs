@@ -10,8 +10,18 @@ use rusqlite::types::Type;
 use rusqlite::{Error, OptionalExtension, Result, Row, params};
 use serde_json::{from_str, json};
 
-use super::TenantDatabase;
+use super::{TenantDatabase, names_of};
 use crate::time::now;
+
+const SELECT_DESIRED: &str =
+    "SELECT handler, desired FROM histories INDEXED BY histories_without_plan WHERE NOT is_on_plan";
+
+const SELECT_DESIRED_OF: &str =
+    "SELECT handler, desired FROM histories WHERE handler >= ? AND handler < ?";
+
+const REPLACE: &str = "
+    INSERT OR REPLACE INTO histories VALUES (?1, ?2, ?3, ?4,
+        EXISTS (SELECT 1 FROM signups WHERE name = substr(?1, 1, instr(?1, '/') - 1)))";
 
 const SELECT_REVISION: &str = "SELECT coalesce(max(revision), 0) FROM histories WHERE handler = ?";
 
@@ -19,13 +29,15 @@ const REMOVE_COMPONENTS: &str = "
     DELETE FROM component_chunks
     WHERE handler = ? AND digest NOT IN (SELECT value FROM json_each(?))";
 
-const FREE_ONE_CHUNK: &str = "
-    DELETE FROM chunk_bytes WHERE id = (
-        SELECT id FROM chunk_bytes WHERE id NOT IN (SELECT id FROM component_chunks) LIMIT 1
-    )";
+/// A trigger deletes its bytes.
+const FREE_ONE_CHUNK: &str =
+    "DELETE FROM removed_chunks WHERE id = (SELECT min(id) FROM removed_chunks)";
 
-const INSERT_CHUNK: &str =
-    "INSERT OR REPLACE INTO component_chunks VALUES (?, ?, ?, last_insert_rowid())";
+/// `INSERT OR REPLACE` wouldn't run the trigger that records the removal.
+const REMOVE_CHUNK: &str =
+    "DELETE FROM component_chunks WHERE handler = ? AND digest = ? AND position = ?";
+
+const INSERT_CHUNK: &str = "INSERT INTO component_chunks VALUES (?, ?, ?, last_insert_rowid())";
 
 const SELECT_CHUNK: &str = "
     SELECT bytes FROM component_chunks JOIN chunk_bytes USING (id)
@@ -33,25 +45,34 @@ const SELECT_CHUNK: &str = "
 
 const SELECT_SIZES: &str = "
     SELECT handler, digest, sum((SELECT length(bytes) FROM chunk_bytes WHERE id = chunk.id))
-    FROM component_chunks AS chunk WHERE instr(handler, ? || '/') = 1 GROUP BY handler, digest";
+    FROM component_chunks AS chunk WHERE handler >= ? AND handler < ? GROUP BY handler, digest";
 
 impl TenantDatabase {
     /// Deletes the bytes of the chunks that no component uses any more. Each chunk is a separate
     /// request, so that other tenants' requests can run in between. After an error, the next change
     /// of a history deletes the rest.
-    async fn free_removed_chunks(&self) {
+    pub(super) async fn free_removed_chunks(&self) {
         while self.run(|sql| sql.execute(FREE_ONE_CHUNK, [])).await == Ok(1) {}
+    }
+
+    /// All handlers that have a history, including those of the tenants on plans.
+    pub(crate) fn handlers_with_history(&self) -> StoreResult<'_, Vec<String>> {
+        self.select_texts("SELECT handler FROM histories")
     }
 }
 
 impl Versions for TenantDatabase {
     fn list(&self) -> StoreResult<'_, Snapshot<BTreeMap<String, DesiredState>>> {
         self.run(|sql| {
-            let mut select = sql.prepare_cached("SELECT handler, desired FROM histories")?;
-            let rows = select.query_map([], |row| {
-                Ok((row.get(0)?, from_str(row.get_ref(1)?.as_str()?).map_err(damaged)?))
-            })?;
-            Ok(snapshot(rows.collect::<Result<_>>()?))
+            let mut select = sql.prepare_cached(SELECT_DESIRED)?;
+            Ok(snapshot(select.query_map([], read_desired)?.collect::<Result<_>>()?))
+        })
+    }
+
+    fn list_of(&self, tenant: String) -> StoreResult<'_, BTreeMap<String, DesiredState>> {
+        self.run(move |sql| {
+            let mut select = sql.prepare_cached(SELECT_DESIRED_OF)?;
+            select.query_map(names_of(&tenant), read_desired)?.collect()
         })
     }
 
@@ -84,7 +105,7 @@ impl Versions for TenantDatabase {
             }
 
             let values = params![handler, revision, desired, history];
-            transaction.execute("INSERT OR REPLACE INTO histories VALUES (?, ?, ?, ?)", values)?;
+            transaction.execute(REPLACE, values)?;
             transaction.execute(REMOVE_COMPONENTS, [&handler, &digests])?;
             transaction.commit()?;
             Ok(true)
@@ -107,6 +128,7 @@ impl Versions for TenantDatabase {
         let (handler, digest) = (handler.to_owned(), digest.to_string());
         self.run_if_room(move |sql| {
             let transaction = sql.transaction()?;
+            transaction.execute(REMOVE_CHUNK, params![handler, digest, index])?;
             transaction.execute("INSERT INTO chunk_bytes (bytes) VALUES (?)", [bytes])?;
             transaction.execute(INSERT_CHUNK, params![handler, digest, index])?;
             transaction.commit()
@@ -127,10 +149,10 @@ impl Versions for TenantDatabase {
     }
 
     fn sizes<'a>(&'a self, tenant: &'a str) -> StoreResult<'a, ComponentSizes> {
-        let tenant = tenant.to_owned();
+        let names = names_of(tenant);
         self.run(move |sql| {
             let mut sizes = ComponentSizes::new();
-            for row in sql.prepare(SELECT_SIZES)?.query_map([tenant], |row| row.try_into())? {
+            for row in sql.prepare(SELECT_SIZES)?.query_map(names, |row| row.try_into())? {
                 let (handler, digest, size): (String, String, i64) = row?;
                 let digest = Digest::try_from(digest).map_err(damaged)?;
                 sizes.entry(handler).or_default().insert(digest, size.unsigned_abs());
@@ -142,6 +164,10 @@ impl Versions for TenantDatabase {
 
 fn snapshot<T>(value: T) -> Snapshot<T> {
     Snapshot { value, now: now() }
+}
+
+fn read_desired(row: &Row<'_>) -> Result<(String, DesiredState)> {
+    Ok((row.get(0)?, from_str(row.get_ref(1)?.as_str()?).map_err(damaged)?))
 }
 
 fn read_history(row: &Row<'_>) -> Result<History> {

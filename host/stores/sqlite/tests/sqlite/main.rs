@@ -7,3 +7,4 @@ mod common;
 mod dead_letters;
 mod keys;
 mod recovery;
+mod tenants;
