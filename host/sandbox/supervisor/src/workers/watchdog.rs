@@ -27,6 +27,11 @@ const MAX_STEP: Duration = Duration::from_millis(200);
 /// If a worker has used less processor time than this while a task was overdue, it wasn't
 /// computing. Its failure is then `Unresponsive` instead of `Deadline`.
 const MIN_OVERDUE_CPU: Duration = Duration::from_millis(100);
+/// On an overloaded machine, a worker may get too little processor time to stop its calls within
+/// [`GRACE`]. If it computes but has had less than this since a task became overdue, it gets up to
+/// [`STARVED_GRACE`] instead. That lets no worker compute longer than it could on an idle machine.
+const MAX_STARVED_CPU: Duration = Duration::from_secs(1);
+const STARVED_GRACE: Duration = Duration::from_secs(5);
 /// Processor time that a worker may use in addition to the limits of its tasks.
 const SPARE_CPU: Duration = Duration::from_secs(1);
 /// A worker may also always use a twentieth of a processor, for cleaning up.
@@ -164,7 +169,9 @@ impl Watchdog {
         // worker may have used it before the deadline.
         let overdue_cpu = self.overdue_cpu.map_or(Duration::ZERO, |before| before + cpu);
         self.overdue_cpu = Some(overdue_cpu);
-        if delay <= GRACE {
+        let is_starved = (MIN_OVERDUE_CPU..MAX_STARVED_CPU).contains(&overdue_cpu);
+        let grace = if is_starved { STARVED_GRACE } else { GRACE };
+        if delay <= grace {
             Ok(())
         } else if overdue_cpu < MIN_OVERDUE_CPU {
             Err(WorkerFailure::Unresponsive)
@@ -207,6 +214,13 @@ mod tests {
         let failure = |cpu| first_failure(with_task(SECOND, MINUTE), cpu);
         assert_eq!(failure(STEP), Some((WorkerFailure::Deadline, 2_600)));
         assert_eq!(failure(Duration::ZERO), Some((WorkerFailure::Unresponsive, 2_600)));
+    }
+
+    #[test]
+    fn a_starved_worker_has_more_time_but_not_more_processor_time() {
+        let failure = |cpu| first_failure(with_task(SECOND, MINUTE), cpu);
+        assert_eq!(failure(STEP / 4), Some((WorkerFailure::Deadline, 5_000)));
+        assert_eq!(failure(STEP / 10), Some((WorkerFailure::Deadline, 6_100)));
     }
 
     #[test]
