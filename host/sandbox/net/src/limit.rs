@@ -52,6 +52,11 @@ impl Limits {
         }
     }
 
+    /// Removes the tenants that have no `Limit` and no `Permit`.
+    pub(crate) fn forget_unused(&self) {
+        self.tenants.lock().retain(|_, limit| Arc::strong_count(&limit.tenant) > 1);
+    }
+
     pub(crate) fn for_tenant(&self, tenant: &str) -> Limit {
         let new = || Limit {
             host: self.host.clone(),
@@ -120,6 +125,16 @@ mod tests {
 
         drop(permits);
         assert!(acquire("greedy").is_some());
+    }
+
+    #[test]
+    fn a_tenant_is_forgotten_only_without_limits_and_permits() {
+        let limits = Limits::new(3, 2);
+        let _in_use = (limits.for_tenant("limit"), limits.for_tenant("permit").try_acquire());
+        drop(limits.for_tenant("unused").try_acquire());
+
+        limits.forget_unused();
+        assert_eq!(Vec::from_iter(limits.tenants.lock().keys()), ["limit", "permit"]);
     }
 
     #[tokio::test]

@@ -121,6 +121,13 @@ impl Network {
         Ok(self.roots.get_or_init(|| roots).clone())
     }
 
+    /// Forgets the tenants that have no connector and no connection.
+    pub fn forget_unused_tenants(&self) {
+        for limits in [&self.lookup_limits, &self.active_limits, &self.idle_limits] {
+            limits.forget_unused();
+        }
+    }
+
     /// Whether all tenants together have as many connections as the host allows.
     pub fn is_full(&self) -> bool {
         self.active_limits.is_exhausted() && self.idle_limits.is_exhausted()

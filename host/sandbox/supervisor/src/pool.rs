@@ -7,9 +7,9 @@
 //! while a version's own calls wait, it gives up a slot only to a tenant or version that has
 //! clearly fewer. See docs/adr/0014.
 //!
-//! Dropping a slot gives its instance a last call. Other tenants can use the slot immediately, so
-//! none of them waits for that call, and it needn't be cut short. Until it ends, the instance counts
-//! towards its own tenant's limit and memory.
+//! Dropping a slot gives its instance a last call. Until that ends, the instance counts towards its
+//! own tenant's limit and memory. Other tenants get the slot immediately, but without workers their
+//! new instance may still have to wait for room in the shared engine.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -31,12 +31,14 @@ use crate::workers::RemoteInstance;
 /// How long an idle instance stays while other work needs its memory.
 pub(crate) const SHORT_IDLE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The slots for one kind of component (a `Profile`). All handlers of all tenants share them.
+/// The slots for one kind of component (a `Profile`). Each worker process has its own engine, so
+/// with workers, only a tenant's handlers share slots, and the memory budget limits all tenants
+/// together. Without workers, all handlers of all tenants share the slots.
 pub(crate) struct Pool {
     pub(crate) profile: Profile,
-    /// Maximum number of concurrent instances.
+    /// Maximum number of concurrent instances in one engine.
     pub(crate) size: usize,
-    /// Has `size` permits, so a call with a permit never finds the engine's pool exhausted.
+    /// Gives out at most `size` permits for an engine, so a call never finds its pool exhausted.
     semaphore: Arc<FairSemaphore>,
     /// The idle instances, with the most recently used last. Release the lock before dropping one,
     /// because ending an instance takes other locks.
@@ -85,7 +87,10 @@ impl Pool {
         tenants: &TenantRegistry,
     ) -> Arc<Self> {
         let size = settings.pool_sizes().instances(profile);
-        let semaphore = tenants.add_pool(size, settings.max_instances);
+        let semaphore = tenants.add_pool(match settings.workers {
+            Some(_) => FairSemaphore::for_separate_pools(size, settings.max_instances),
+            None => FairSemaphore::new(size, settings.max_instances),
+        });
         let (idle, waiting) = Default::default();
         let pool = Arc::new(Self { profile, size, semaphore, idle, waiting });
         tenants.budget.add_pool(Arc::<Self>::downgrade(&pool));

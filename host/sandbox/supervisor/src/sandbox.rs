@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use pumphouse_contract::isolation::{IsolationStatus, Shortage};
 use pumphouse_contract::metering::Metered;
+use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{HandlerStatus, Handlers, TenantStatus, Tenants};
 use pumphouse_protocol::LinkedWorker;
 use pumphouse_protocol::common::spawn_thread;
@@ -18,7 +19,7 @@ use crate::handler::LoadedHandler;
 use crate::pool::SHORT_IDLE_TIMEOUT;
 use crate::resources::Resources;
 use crate::settings::{HandlerSpec, SandboxSettings, TenantLimits};
-use crate::tenant::HandlerLog;
+use crate::tenant::{HandlerLog, MAX_TIME_TO_LOAD};
 
 /// Loads and runs handlers. Clones share everything.
 ///
@@ -36,8 +37,8 @@ struct Shared {
     /// The handlers, in the order in which they were registered. The references are weak, because
     /// the caller of `load` owns the handler.
     handlers: Mutex<Vec<Weak<LoadedHandler>>>,
-    /// The id of each tenant's latest reset.
-    resets: Mutex<BTreeMap<String, u64>>,
+    /// The id of each tenant's latest reset, and when [`Sandbox::reset_tenant`] last got it.
+    resets: Mutex<BTreeMap<String, (u64, Instant)>>,
     /// Dropping this ends the thread that cleans up.
     cleanup: Mutex<Option<SyncSender<()>>>,
 }
@@ -109,14 +110,38 @@ impl Sandbox {
         self.shared.resources.tenants.set_limits(name, limits);
     }
 
+    /// Releases a tenant whose handlers were unloaded and dropped. Does not wait.
+    ///
+    /// Its idle instances get their last calls, and then its worker ends. The sandbox forgets the
+    /// tenant once [`Self::take_logs`] and [`Self::take_metered`] have returned all that it left.
+    /// That takes longer if forgetting it would lift a limit, for example after a worker's failure.
+    ///
+    /// [`Self::set_tenant`] and [`Self::create`] cancel the release. [`Self::set_quota`] and
+    /// [`Self::set_month`] postpone it by a minute.
+    pub fn release_tenant(&self, name: &str) {
+        let resources = &self.shared.resources;
+        if let Some(tenant) = resources.tenants.release(name) {
+            resources.pools().for_each(|pool| pool.end_idle_of(tenant.id));
+            resources.workers.release(name);
+        }
+    }
+
+    /// Returns how many released tenants still have a worker.
+    #[must_use]
+    pub fn released_tenants(&self) -> usize {
+        self.shared.resources.workers.released_tenants()
+    }
+
     /// Resets a tenant: ends its workers, and deletes the code that was compiled for it so far. Its
     /// handlers are compiled again at their next call. Blocks.
     ///
     /// `reset` is the id of this reset, and repeating the same id does nothing. The sandbox doesn't
-    /// store it, so after a restart, call this with the latest id before you load a handler.
+    /// store it, so after a restart, call this with the latest id before you load a handler. The
+    /// same holds after [`Self::release_tenant`]. Repeating the id then keeps the compiled code.
     pub fn reset_tenant(&self, name: &str, reset: u64) {
         let mut resets = self.shared.resets.lock();
-        if resets.insert(name.to_owned(), reset) == Some(reset) {
+        let before = resets.insert(name.to_owned(), (reset, Instant::now()));
+        if before.is_some_and(|(id, _)| id == reset) {
             return;
         }
 
@@ -139,24 +164,27 @@ impl Sandbox {
     #[must_use]
     pub fn take_metered(&self) -> Vec<(String, Metered)> {
         let all = self.shared.resources.tenants.all().into_iter();
-        all.filter_map(|tenant| tenant.meter.take().map(|used| (tenant.name.to_string(), used)))
+        all.filter_map(|tenant| tenant.take_metered().map(|used| (tenant.name.to_string(), used)))
             .collect()
     }
 
-    /// Sets what a tenant may use in a month.
+    /// Sets what a tenant may use in a month. Unless the tenant has limits or a handler, or gets
+    /// them within a minute, the sandbox forgets this again.
     pub fn set_quota(&self, tenant: &str, quota: Metered) {
-        self.shared.resources.tenants.get_or_create(tenant).meter.set_quota(quota);
+        self.shared.resources.tenants.prepare(tenant).meter.set_quota(quota);
     }
 
     /// Sets what a tenant has used in this month on all hosts, apart from what
-    /// [`Self::take_metered`] hasn't returned yet.
+    /// [`Self::take_metered`] hasn't returned yet. It is kept as long as the quota is.
     pub fn set_month(&self, tenant: &str, used: Metered) {
-        self.shared.resources.tenants.get_or_create(tenant).meter.set_month(used);
+        self.shared.resources.tenants.prepare(tenant).meter.set_month(used);
     }
 
     /// Forgets a tenant's usage and its quota, because another tenant has got the name.
     pub fn forget_usage(&self, tenant: &str) {
-        self.shared.resources.tenants.get_or_create(tenant).forget_usage();
+        if let Some(tenant) = self.shared.resources.tenants.get(tenant) {
+            tenant.forget_usage();
+        }
     }
 
     /// Starts and ends one worker, to learn which parts of its confinement this system allows.
@@ -208,6 +236,12 @@ impl Tenants for Sandbox {
         self.tenants()
     }
 
+    fn get(&self, name: &str) -> Option<TenantStatus> {
+        let mut status = self.shared.resources.tenants.status_of(name)?;
+        self.shared.resources.workers.add_status(&mut status);
+        Some(status)
+    }
+
     fn isolation(&self) -> IsolationStatus {
         self.shared.resources.workers.isolation()
     }
@@ -215,16 +249,23 @@ impl Tenants for Sandbox {
 
 impl Handlers for Sandbox {
     fn list(&self) -> Vec<HandlerStatus> {
-        let mut handlers: Vec<_> =
-            self.shared.handlers.lock().iter().filter_map(Weak::upgrade).collect();
-        handlers.retain(|handler| !handler.is_unloaded());
-        let by_name: BTreeMap<_, _> =
-            handlers.iter().map(|handler| (handler.name(), handler)).collect();
-        by_name.values().map(|handler| handler.status()).collect()
+        self.shared.list_handlers(|_| true)
+    }
+
+    fn list_of(&self, tenant: &str) -> Vec<HandlerStatus> {
+        self.shared.list_handlers(|name| tenant_of(name) == tenant)
     }
 }
 
 impl Shared {
+    fn list_handlers(&self, has_name: impl Fn(&str) -> bool) -> Vec<HandlerStatus> {
+        let mut handlers: Vec<_> = self.handlers.lock().iter().filter_map(Weak::upgrade).collect();
+        handlers.retain(|handler| !handler.is_unloaded() && has_name(handler.name()));
+        let by_name: BTreeMap<_, _> =
+            handlers.iter().map(|handler| (handler.name(), handler)).collect();
+        by_name.values().map(|handler| handler.status()).collect()
+    }
+
     fn clean_up(&self) {
         self.resources.tenants.report_dropped_logs();
 
@@ -242,5 +283,75 @@ impl Shared {
         }
 
         self.handlers.lock().retain(|handler| handler.strong_count() > 0);
+        self.forget_released_tenants(Instant::now());
+    }
+
+    fn forget_released_tenants(&self, now: Instant) {
+        let Resources { tenants, workers, disk_cache, .. } = &*self.resources;
+        tenants.forget_released(now, |tenant| workers.try_forget(tenant, now));
+        workers.network().forget_unused_tenants();
+
+        // A reset may hold the lock while it waits for the disk. The next round then does this.
+        let Some(mut resets) = self.resets.try_lock() else { return };
+        resets.retain(|name, (_, set_at)| {
+            let is_needed = now < *set_at + MAX_TIME_TO_LOAD || tenants.get(name).is_some();
+            if !is_needed && let Some(cache) = disk_cache {
+                cache.forget_erasure(name);
+            }
+            is_needed
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::no_worker::NoWorker;
+
+    /// Cleans up only when the test says so.
+    fn sandbox() -> Sandbox {
+        let cleanup_interval = Duration::from_hours(1);
+        let settings = SandboxSettings { cleanup_interval, ..SandboxSettings::default() };
+        Sandbox::new(settings, Arc::new(NoWorker)).unwrap()
+    }
+
+    fn tenants_at(sandbox: &Sandbox, time: Instant) -> Vec<String> {
+        sandbox.shared.forget_released_tenants(time);
+        sandbox.tenants().into_iter().map(|tenant| tenant.name).collect()
+    }
+
+    #[test]
+    fn what_was_set_for_a_tenant_that_never_loads_is_forgotten() {
+        let (sandbox, start) = (sandbox(), Instant::now());
+        sandbox.set_tenant("released", TenantLimits::default());
+        sandbox.release_tenant("released");
+        for name in ["loaded", "released", "unknown"] {
+            sandbox.reset_tenant(name, 7);
+            sandbox.set_month(name, Metered::default());
+            sandbox.set_quota(name, Metered::UNLIMITED);
+        }
+        sandbox.forget_usage("other");
+        sandbox.release_tenant("other");
+        assert_eq!(tenants_at(&sandbox, start + MAX_TIME_TO_LOAD / 2).len(), 3);
+        assert_eq!(sandbox.shared.resets.lock().len(), 3);
+
+        sandbox.set_tenant("loaded", TenantLimits::default());
+        sandbox.set_quota("loaded", Metered::UNLIMITED);
+        assert_eq!(tenants_at(&sandbox, Instant::now() + MAX_TIME_TO_LOAD), ["loaded"]);
+        assert_eq!(Vec::from_iter(sandbox.shared.resets.lock().keys()), ["loaded"]);
+    }
+
+    #[test]
+    fn a_release_does_not_refill_a_tenants_budgets() {
+        let (sandbox, start) = (sandbox(), Instant::now());
+        let tenants = &sandbox.shared.resources.tenants;
+        tenants.get_or_create("reader").rollback_budget.spend(Duration::from_secs(5));
+        let rate = TenantLimits::default().log_bytes_per_second as usize;
+        assert!(tenants.get_or_create("talker").may_log(crate::tenant::Author::Host, 50 * rate));
+        sandbox.release_tenant("reader");
+        sandbox.release_tenant("talker");
+
+        assert_eq!(tenants_at(&sandbox, start + Duration::from_secs(45)), ["reader", "talker"]);
+        assert!(tenants_at(&sandbox, start + Duration::from_hours(1)).is_empty());
     }
 }

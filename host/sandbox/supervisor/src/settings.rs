@@ -59,7 +59,9 @@ pub struct SandboxSettings {
     /// How many files the process may open. `None` asks the system. Handlers' connections may use
     /// half of them.
     pub max_open_files: Option<u64>,
-    /// Maximum number of concurrent instances of all handlers. Further calls wait.
+    /// Maximum number of concurrent instances. Further calls wait. With `workers`, it applies to
+    /// each tenant, and only the memory limits their sum. Without, it applies to all tenants
+    /// together. In both cases, a tenant may use a quarter of it by default.
     pub max_instances: usize,
     /// Maximum number of concurrent instances that include an interpreter. These instances have
     /// their own pool. Handlers that are composed of several components have another pool, which

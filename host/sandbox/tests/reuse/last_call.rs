@@ -118,6 +118,19 @@ async fn an_unloaded_handler_does_not_cut_off_the_work_of_its_neighbours() {
 }
 
 #[tokio::test]
+async fn a_released_tenant_keeps_its_worker_until_its_last_calls_have_ended() {
+    let (sandbox, file) = (common::small(), guest(0, SPINS));
+    let spec = HandlerSpec { limits: deadline_ms(3000), ..spec("acme/released", &file) };
+    with_instance(&sandbox, spec).await.unload();
+    sandbox.release_tenant("acme");
+    assert_eq!(sandbox.released_tenants(), 1);
+
+    eventually("the worker's end", || sandbox.released_tenants() == 0).await;
+    let lines = Vec::from_iter(sandbox.take_logs().flat_map(|(_, log)| log.lines));
+    assert!(lines.iter().any(|line| line.text.contains("didn't finish within 3s")), "{lines:?}");
+}
+
+#[tokio::test]
 async fn an_instance_gets_a_last_call_before_it_gives_up_its_slot() {
     let (sandbox, file) = (common::small(), guest(0, RETURNS_ERROR));
     sandbox.set_tenant("acme", TenantLimits { instances: Some(1), ..TenantLimits::default() });
@@ -129,15 +142,20 @@ async fn an_instance_gets_a_last_call_before_it_gives_up_its_slot() {
 #[tokio::test]
 async fn another_tenant_neither_waits_for_a_last_call_nor_cuts_it_short() {
     let settings = SandboxSettings { max_instances: 1, ..common::settings() };
+    // Without workers, the last call's instance fills the engine that all tenants share.
+    if settings.workers.is_none() {
+        return;
+    }
     let (sandbox, file) = (pumphouse_sandbox::start(settings).unwrap(), guest(0, SPINS));
-    let (endless, other) = (spec("acme/evicted", &file), guest(0, RETURNS_ERROR));
+    let (endless, other) = (spec("acme/ending", &file), guest(0, RETURNS_ERROR));
+    let endless = HandlerSpec { instances: Some(InstancePolicy::Fresh), ..endless };
     let second = sandbox.load(spec("globex/waiting", &other)).await.unwrap();
     let first = with_instance(&sandbox, HandlerSpec { limits: deadline_ms(5000), ..endless }).await;
 
     assert_eq!(call(&second, "").await.result, Ok(Outcome::Ack));
     assert_eq!(count(&first, "background work failed"), 0);
 
-    // This call must wait for its own tenant's last call, and then evict the other's idle instance.
+    // This call must wait for its own tenant's last call.
     assert_eq!(common::within_a_minute(call(&first, "")).await.result, Ok(Outcome::Ack));
     assert_eq!(count(&first, "background work failed: the last call didn't finish within 5s"), 1);
     sandbox.shutdown();

@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use pumphouse_contract::ports::Handler;
 use pumphouse_contract::{FaultKind, Outcome};
-use pumphouse_sandbox::{Limits, LoadedHandler, Sandbox, TenantLimits};
+use pumphouse_sandbox::{
+    HandlerSpec, Limits, LoadedHandler, Sandbox, SandboxSettings, TenantLimits,
+};
 use tokio::task::JoinSet;
 
 use crate::common::{self, call, deadline_ms, fault, invocation, no_deadline, within_a_minute};
@@ -223,7 +225,10 @@ async fn dropped_calls_release_their_slots_and_instances() {
 /// endlessly.
 #[tokio::test(flavor = "multi_thread")]
 async fn each_of_many_tenants_gets_its_turn() {
-    let sandbox = two_threads(32);
+    // Only tenants without worker processes share one pool.
+    let settings = SandboxSettings { guest_threads: Some(2), workers: None, ..common::settings() };
+    let sandbox =
+        pumphouse_sandbox::start(SandboxSettings { max_instances: 32, ..settings }).unwrap();
     let endless = load(&sandbox, "x/loop", "hostile", deadline_ms(60_000)).await;
     // Keep this component tiny, because each of the 50 tenants loads its own copy. Its loop runs
     // for about a millisecond.
@@ -253,4 +258,62 @@ async fn each_of_many_tenants_gets_its_turn() {
     let all = tokio::time::timeout(Duration::from_secs(60), calls.join_all()).await;
     assert!(all.expect("all ended").into_iter().all(|ack| ack));
     assert_eq!(sandbox.tenants().len(), 51);
+}
+
+/// A tiny handler that sleeps for an hour, unless the message is `good`.
+const SLEEPER: &str = r#"
+  (import "wasi:io/poll@0.2.0" (instance $poll
+    (export "pollable" (type $pollable (sub resource)))
+    (export "[method]pollable.block" (func (param "self" (borrow $pollable))))))
+  (alias export $poll "pollable" (type $pollable))
+  (import "wasi:clocks/monotonic-clock@0.2.0" (instance $clock
+    (export "pollable" (type $timer (eq $pollable)))
+    (export "subscribe-duration" (func (param "when" u64) (result (own $timer))))))
+  (core func $subscribe (canon lower (func $clock "subscribe-duration")))
+  (core func $block (canon lower (func $poll "[method]pollable.block")))
+  (core module $sleeper
+    (import "host" "subscribe" (func $subscribe (param i64) (result i32)))
+    (import "host" "block" (func $block (param i32)))
+    (func (export "sleep") (call $block (call $subscribe (i64.const 3600000000000)))))
+  (core instance $sleeper (instantiate $sleeper
+    (with "host" (instance (export "subscribe" (func $subscribe)) (export "block" (func $block))))))
+  (core module $guest
+    (import "sleeper" "sleep" (func $sleep))
+    (memory (export "memory") 1)
+    (func (export "realloc") (param i32 i32 i32 i32) (result i32) (i32.const 1024))
+    (func (export "handle") (param i32) (result i32) (call $sleep) (i32.const 16))
+    (func (export "post") (param i32)))"#;
+
+/// Together, the slow tenants have three times as many calls as `max_instances`.
+#[tokio::test(flavor = "multi_thread")]
+async fn with_workers_slow_tenants_take_no_instances_from_others() {
+    const TENANTS: u64 = 100;
+    const CALLS: u64 = 16;
+    if common::settings().workers.is_none() {
+        return;
+    }
+
+    let sandbox = two_threads(512);
+    let with_import = r#"(instantiate $guest (with "sleeper" (instance $sleeper)))"#;
+    let file = common::component(
+        &common::handler_with(SLEEPER).replace("(instantiate $guest)", with_import),
+    );
+    let load = async |tenant: String| {
+        let spec = HandlerSpec::new(format!("{tenant}/sleep"), &*file);
+        sandbox.load(HandlerSpec { limits: no_deadline(), ..spec }).await.unwrap()
+    };
+    let mut sleeping = Vec::new();
+    for n in 0..TENANTS {
+        sleeping.push(keep_calling(&load(format!("slow-{n}")).await, CALLS as usize, "sleep"));
+    }
+    common::eventually("all calls sleep", || {
+        let tenants = sandbox.tenants();
+        tenants.iter().all(|it| it.usage.instances == CALLS && it.running + it.waiting == 0)
+    })
+    .await;
+
+    let quiet = load("quiet".to_owned()).await;
+    assert_eq!(within_a_minute(call(&quiet, "good")).await.result, Ok(Outcome::Ack));
+    let ended: u64 = sandbox.tenants().iter().map(|tenant| tenant.usage.calls).sum();
+    assert_eq!(ended, 1, "no sleeping call has failed");
 }

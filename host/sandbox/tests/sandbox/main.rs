@@ -19,6 +19,7 @@ mod eviction;
 mod fairness;
 mod faults;
 mod logs;
+mod release;
 mod tenancy;
 mod tenants;
 mod versions;

@@ -9,7 +9,8 @@
 //!
 //! A handler *pins* the artifact that it uses, so that the cache doesn't remove it to make room.
 
-use std::collections::{BTreeSet, HashMap};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BinaryHeap, HashMap};
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -37,6 +38,8 @@ const MAX_UNUSED_BYTES: u64 = 4 * 1024 * 1024 * 1024;
 /// If the cache is on tmpfs, the limit for unused artifacts is a twentieth of the host's memory
 /// instead.
 const UNUSED_MEMORY_DIVISOR: u64 = 20;
+/// A tenant with more than a sixteenth of the room for unused artifacts loses its own first.
+const UNUSED_SHARE_DIVISOR: u64 = 16;
 /// Maximum number of entries in a manifest's list `compatible`. Beyond it, the oldest entry is
 /// dropped, and the component must be checked again if a handler has that entry's settings.
 const MAX_RESULTS: usize = 32;
@@ -53,8 +56,8 @@ pub(crate) struct DiskCache {
     /// A hash of the engine's settings that affect the compiled code.
     engine: u64,
     max_unused_bytes: u64,
-    /// The artifacts, by the name of their files without the suffix.
-    index: Mutex<HashMap<String, IndexEntry>>,
+    /// The artifacts, by the name of their files without the suffix. So a tenant's are adjacent.
+    index: Mutex<BTreeMap<String, IndexEntry>>,
     /// Held while a manifest is changed, so that concurrent changes aren't lost.
     write_lock: Mutex<()>,
     /// The id of the latest erasure, by tenant.
@@ -118,21 +121,28 @@ impl DiskCache {
         }
     }
 
-    /// Deletes the tenant's files from before this erasure.
+    /// Deletes the tenant's files from before this erasure. If there are none, it neither uses the
+    /// disk nor waits for a write.
     pub(crate) fn erase_tenant(&self, tenant: &str, erasure: u64) {
-        let _guard = self.write_lock.lock();
         if self.erasures.lock().insert(tenant.to_owned(), erasure) == Some(erasure) {
             return;
         }
 
-        let (prefix, suffix) = (tenant_hash(tenant), format!("@{erasure}"));
-        self.index.lock().retain(|key, _| {
-            let is_erased = key.starts_with(&prefix) && !key.ends_with(&suffix);
-            if is_erased {
-                self.remove_files(key);
-            }
-            !is_erased
-        });
+        let (hash, suffix) = (tenant_hash(tenant), format!("@{erasure}"));
+        // The tenant's keys continue with `-`, and `.` is the next character.
+        let own = format!("{hash}-")..format!("{hash}.");
+        let erased: Vec<_> =
+            self.index.lock().extract_if(own, |key, _| !key.ends_with(&suffix)).collect();
+        for (key, _) in erased {
+            let _guard = self.write_lock.lock();
+            self.remove_files(&key);
+        }
+    }
+
+    /// Forgets a tenant's latest erasure. Its files stay, and [`Self::erase_tenant`] with the same
+    /// id makes them usable again.
+    pub(crate) fn forget_erasure(&self, tenant: &str) {
+        self.erasures.lock().remove(tenant);
     }
 
     /// Keeps a component's artifact in the cache while a handler uses it. The artifact needn't be
@@ -190,6 +200,11 @@ impl DiskCache {
         }
 
         let mut index = self.index.lock();
+        // An erasure during the write couldn't find these files in the index.
+        if self.is_erased(component) {
+            self.remove_files(&manifest.key);
+            return false;
+        }
         let entry = index.entry(manifest.key).or_default();
         entry.size = size;
         entry.used_at = Some(SystemTime::now());
@@ -283,37 +298,57 @@ impl DiskCache {
     }
 
     /// Removes unused artifacts until the remaining unused ones have at most `max_bytes`.
-    ///
-    /// Artifacts that were recently used should stay, because a rollback may need them. So each
-    /// step takes the tenant with the most unused bytes, and removes the artifact that it used
-    /// longest ago. A tenant that deploys all day therefore displaces only its own artifacts.
     fn prune(&self, max_bytes: u64) {
         let mut index = self.index.lock();
         index.values_mut().filter(|entry| entry.is_pinned()).for_each(IndexEntry::mark_used);
-        let unused = || index.iter().filter(|(_, entry)| !entry.is_pinned());
-        let mut total: u64 = unused().map(|(_, entry)| entry.size).sum();
-        if total <= max_bytes {
-            return;
+        let surplus = choose_surplus(&index, max_bytes);
+        for key in &surplus {
+            index.remove(key);
         }
 
-        let mut tenants: HashMap<String, Unused> = HashMap::new();
-        for (key, entry) in unused() {
-            let tenant = key.split_once('-').map_or("", |(tenant, _)| tenant);
-            let tenant = tenants.entry(tenant.to_owned()).or_default();
-            tenant.bytes += entry.size;
-            tenant.artifacts.insert((entry.used_at, key.clone(), entry.size));
-        }
-
-        while total > max_bytes
-            && let Some(largest) = tenants.values_mut().max_by_key(|tenant| tenant.bytes)
-            && let Some((_, key, size)) = largest.artifacts.pop_first()
-        {
-            largest.bytes -= size;
-            total -= size;
-            index.remove(&key);
-            self.remove_files(&key);
-        }
+        // Handlers that are loading needn't wait for the disk.
+        drop(index);
+        surplus.iter().for_each(|key| self.remove_files(key));
     }
+}
+
+/// Chooses the unused artifacts to remove, so that the remaining unused ones have at most
+/// `max_bytes`.
+///
+/// Artifacts that were recently used should stay, because a rollback may need them, or their tenant
+/// may be loaded again. So those that were used longest ago go first. But before that, the tenants
+/// with more than their share lose theirs, starting with the largest tenant. A tenant that deploys
+/// all day can therefore take only that share from the others.
+fn choose_surplus(index: &BTreeMap<String, IndexEntry>, max_bytes: u64) -> Vec<String> {
+    let unused = || index.iter().filter(|(_, entry)| !entry.is_pinned());
+    let mut total: u64 = unused().map(|(_, entry)| entry.size).sum();
+    if total <= max_bytes {
+        return Vec::new();
+    }
+
+    let mut tenants: HashMap<&str, Unused<'_>> = HashMap::new();
+    for (key, entry) in unused() {
+        let tenant = key.split_once('-').map_or("", |(tenant, _)| tenant);
+        let tenant = tenants.entry(tenant).or_default();
+        tenant.bytes += entry.size;
+        tenant.artifacts.push(Reverse((entry.used_at, key, entry.size)));
+    }
+
+    let share = max_bytes / UNUSED_SHARE_DIVISOR;
+    let mut order: BinaryHeap<_> =
+        tenants.iter().filter_map(|(name, tenant)| Some((tenant.rank(share)?, *name))).collect();
+    let mut surplus = Vec::new();
+    while total > max_bytes
+        && let Some((_, name)) = order.pop()
+        && let Some(tenant) = tenants.get_mut(name)
+        && let Some(Reverse((_, key, size))) = tenant.artifacts.pop()
+    {
+        tenant.bytes -= size;
+        total -= size;
+        surplus.push(key.to_owned());
+        order.extend(tenant.rank(share).map(|rank| (rank, name)));
+    }
+    surplus
 }
 
 fn tenant_hash(tenant: &str) -> String {
@@ -324,10 +359,18 @@ fn tenant_hash(tenant: &str) -> String {
 
 /// The artifacts of one tenant that no handler uses.
 #[derive(Default)]
-struct Unused {
+struct Unused<'a> {
     bytes: u64,
-    /// The time of last use, key and size of each.
-    artifacts: BTreeSet<(Option<SystemTime>, String, u64)>,
+    /// The time of last use, key and size of each. The one that was used longest ago is on top.
+    artifacts: BinaryHeap<Reverse<(Option<SystemTime>, &'a str, u64)>>,
+}
+
+impl Unused<'_> {
+    /// The tenant with the highest rank loses an artifact next. `None` if it has none.
+    fn rank(&self, share: u64) -> Option<(u64, Reverse<Option<SystemTime>>)> {
+        let Reverse((used_at, ..)) = self.artifacts.peek()?;
+        Some((self.bytes.saturating_sub(share), Reverse(*used_at)))
+    }
 }
 
 impl IndexEntry {
@@ -355,8 +398,8 @@ impl Manifest {
 /// Lists the artifacts in the folder, and removes unfinished files. If another host shares the
 /// folder and is writing such a file right now, that host loses the artifact, and stores it again
 /// at its next start.
-fn build_index(folder: &Path) -> io::Result<HashMap<String, IndexEntry>> {
-    let mut index = HashMap::new();
+fn build_index(folder: &Path) -> io::Result<BTreeMap<String, IndexEntry>> {
+    let mut index = BTreeMap::new();
     for file in fs::read_dir(folder)? {
         let file = file?;
         let name = file.file_name().to_string_lossy().into_owned();

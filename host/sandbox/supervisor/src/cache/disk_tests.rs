@@ -268,3 +268,45 @@ fn an_erasure_removes_only_the_tenants_earlier_files() {
     restarted.erase_tenant("acme", 8);
     assert!(!restarted.contains(&new));
 }
+
+#[test]
+fn repeating_a_forgotten_erasure_keeps_the_files_and_waits_for_no_write() {
+    let fixture = Fixture::new();
+    let cache = &fixture.cache;
+    cache.erase_tenant("acme", 7);
+    let key = artifact_key(&cache.namespace("acme"), "1");
+    assert!(cache.insert(&key, &b"code"[..]));
+    cache.forget_erasure("acme");
+
+    let _writing = cache.write_lock.lock();
+    cache.erase_tenant("acme", 7);
+    assert!(cache.contains(&artifact_key(&cache.namespace("acme"), "1")));
+}
+
+#[test]
+fn an_erasure_during_a_write_removes_the_new_files() {
+    struct ErasingReader<'a>(&'a DiskCache);
+    impl Read for ErasingReader<'_> {
+        fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+            self.0.erase_tenant("acme", 7);
+            Ok(0)
+        }
+    }
+
+    let fixture = Fixture::new();
+    assert!(!fixture.cache.insert(&artifact_key("acme", "1"), ErasingReader(&fixture.cache)));
+    assert_eq!(fs::read_dir(&fixture.cache.folder).unwrap().count(), 0);
+}
+
+#[test]
+fn of_many_tenants_those_that_were_loaded_last_keep_their_artifacts() {
+    // The later a tenant was used, the larger is its artifact.
+    let entry = |n: u64| {
+        let used_at = Some(SystemTime::UNIX_EPOCH + Duration::from_secs(n));
+        (format!("{n:05}-a"), IndexEntry { size: n, used_at, pin: ArtifactPin::default() })
+    };
+    let index: BTreeMap<_, _> = (0..10_000).map(entry).collect();
+
+    let surplus = choose_surplus(&index, (9_000..10_000).sum());
+    assert!(surplus.iter().eq(index.keys().take(9_000)));
+}

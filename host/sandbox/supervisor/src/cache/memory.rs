@@ -43,7 +43,7 @@ impl<T> MemoryCache<T> {
     }
 
     pub(crate) fn is_full(&self) -> bool {
-        self.entries.lock().len() >= self.capacity
+        self.len() >= self.capacity
     }
 
     pub(crate) fn len(&self) -> usize {

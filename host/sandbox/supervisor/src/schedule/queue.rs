@@ -31,7 +31,7 @@ pub(crate) struct FairQueue<W> {
     held: usize,
     /// Waiting calls get increasing numbers.
     next_ticket: u64,
-    tenants: Vec<TenantState<W>>,
+    tenants: BTreeMap<usize, TenantState<W>>,
     /// Tenants with waiting calls that are below their own limit.
     ready: BTreeSet<QueueEntry>,
 }
@@ -60,25 +60,28 @@ struct TenantState<W> {
 
 impl<W> FairQueue<W> {
     pub(crate) fn new(capacity: usize) -> Self {
-        Self { capacity, held: 0, next_ticket: 0, tenants: Vec::new(), ready: BTreeSet::new() }
+        Self { capacity, held: 0, next_ticket: 0, tenants: BTreeMap::new(), ready: BTreeSet::new() }
     }
 
-    /// Adds a tenant or changes its limits. Tenants are numbered from 0.
+    /// Adds a tenant or changes its limits.
     pub(crate) fn set_tenant(&mut self, tenant: usize, weight: u32, max_slots: usize) {
-        while self.tenants.len() <= tenant {
-            self.tenants.push(TenantState::new());
-        }
-        if let Some(state) = self.tenants.get_mut(tenant) {
-            state.unit_cost = BASE_COST / u64::from(weight.max(1));
-            state.max_slots = max_slots.max(1);
-        }
+        let state = self.tenants.entry(tenant).or_insert_with(TenantState::new);
+        state.unit_cost = BASE_COST / u64::from(weight.max(1));
+        state.max_slots = max_slots.max(1);
         self.update_entry(tenant);
+    }
+
+    /// Removes a tenant that has no waiting calls. It can still release its slots.
+    pub(crate) fn remove_tenant(&mut self, tenant: usize) {
+        if let Some(entry) = self.tenants.remove(&tenant).and_then(|state| state.entry) {
+            self.ready.remove(&entry);
+        }
     }
 
     /// Takes a free slot. Returns false if there is none for this tenant.
     pub(crate) fn try_acquire(&mut self, tenant: usize) -> bool {
         let has_free_slot = self.held < self.capacity;
-        let Some(state) = self.tenants.get_mut(tenant) else { return false };
+        let Some(state) = self.tenants.get_mut(&tenant) else { return false };
         if !has_free_slot || state.is_at_limit() || !state.waiting.is_empty() {
             return false;
         }
@@ -90,7 +93,7 @@ impl<W> FairQueue<W> {
     pub(crate) fn enqueue(&mut self, tenant: usize, waiter: W) -> u64 {
         let ticket = self.next_ticket;
         self.next_ticket += 1;
-        if let Some(state) = self.tenants.get_mut(tenant) {
+        if let Some(state) = self.tenants.get_mut(&tenant) {
             state.waiting.insert(ticket, waiter);
         }
         self.update_entry(tenant);
@@ -99,13 +102,13 @@ impl<W> FairQueue<W> {
 
     /// Returns the data of a waiting call, or `None` if it was given a slot.
     pub(crate) fn waiter(&mut self, tenant: usize, ticket: u64) -> Option<&mut W> {
-        self.tenants.get_mut(tenant)?.waiting.get_mut(&ticket)
+        self.tenants.get_mut(&tenant)?.waiting.get_mut(&ticket)
     }
 
     /// Removes a call from the queue. Returns false if it was already given a slot, which it still
     /// holds.
     pub(crate) fn cancel(&mut self, tenant: usize, ticket: u64) -> bool {
-        let waiting = self.tenants.get_mut(tenant).map(|state| &mut state.waiting);
+        let waiting = self.tenants.get_mut(&tenant).map(|state| &mut state.waiting);
         let removed = waiting.is_some_and(|waiting| waiting.remove(&ticket).is_some());
         self.update_entry(tenant);
         removed
@@ -113,7 +116,7 @@ impl<W> FairQueue<W> {
 
     pub(crate) fn release(&mut self, tenant: usize) {
         self.held = self.held.saturating_sub(1);
-        if let Some(state) = self.tenants.get_mut(tenant) {
+        if let Some(state) = self.tenants.get_mut(&tenant) {
             state.held = state.held.saturating_sub(1);
         }
         self.update_entry(tenant);
@@ -122,14 +125,14 @@ impl<W> FairQueue<W> {
     /// Frees a slot for other tenants. It counts towards its tenant's own limit until
     /// [`Self::finish_leaving`].
     pub(crate) fn start_leaving(&mut self, tenant: usize) {
-        if let Some(state) = self.tenants.get_mut(tenant) {
+        if let Some(state) = self.tenants.get_mut(&tenant) {
             state.leaving += 1;
         }
         self.release(tenant);
     }
 
     pub(crate) fn finish_leaving(&mut self, tenant: usize) {
-        if let Some(state) = self.tenants.get_mut(tenant) {
+        if let Some(state) = self.tenants.get_mut(&tenant) {
             state.leaving = state.leaving.saturating_sub(1);
         }
         self.update_entry(tenant);
@@ -137,7 +140,7 @@ impl<W> FairQueue<W> {
 
     /// The tenant's calls that wait only because all slots are taken.
     pub(crate) fn waiting_for_host(&self, tenant: usize) -> impl Iterator<Item = &W> {
-        let state = self.tenants.get(tenant).filter(|state| !state.is_at_limit());
+        let state = self.tenants.get(&tenant).filter(|state| !state.is_at_limit());
         state.into_iter().flat_map(|state| state.waiting.values())
     }
 
@@ -147,7 +150,7 @@ impl<W> FairQueue<W> {
             return None;
         }
         let tenant = self.ready.first()?.tenant;
-        let (_, waiter) = self.tenants.get_mut(tenant)?.waiting.pop_first()?;
+        let (_, waiter) = self.tenants.get_mut(&tenant)?.waiting.pop_first()?;
         self.grant(tenant);
         self.update_entry(tenant);
         Some(waiter)
@@ -158,7 +161,7 @@ impl<W> FairQueue<W> {
     /// equal weights, a tenant with 5 slots gives one to a tenant with 3, but not to one with 4,
     /// because that slot would only move back and forth.
     pub(crate) fn is_over_fair_share(&self, tenant: usize) -> bool {
-        let (Some(first), Some(state)) = (self.ready.first(), self.tenants.get(tenant)) else {
+        let (Some(first), Some(state)) = (self.ready.first(), self.tenants.get(&tenant)) else {
             return false;
         };
         let usage_after = state.usage().saturating_sub(state.unit_cost.into());
@@ -166,12 +169,12 @@ impl<W> FairQueue<W> {
     }
 
     pub(crate) fn waiting(&self, tenant: usize) -> usize {
-        self.tenants.get(tenant).map_or(0, |state| state.waiting.len())
+        self.tenants.get(&tenant).map_or(0, |state| state.waiting.len())
     }
 
     #[cfg(test)]
     pub(crate) fn held(&self, tenant: usize) -> usize {
-        self.tenants.get(tenant).map_or(0, |state| state.held)
+        self.tenants.get(&tenant).map_or(0, |state| state.held)
     }
 
     /// Whether a call waits that could use a slot of this tenant.
@@ -181,19 +184,19 @@ impl<W> FairQueue<W> {
 
     /// Why the tenant's calls must wait, if they do.
     pub(crate) fn limited_by(&self, tenant: usize) -> LimitedBy {
-        let at_limit = self.tenants.get(tenant).is_some_and(TenantState::is_at_limit);
+        let at_limit = self.tenants.get(&tenant).is_some_and(TenantState::is_at_limit);
         if at_limit { LimitedBy::Tenant } else { LimitedBy::Host }
     }
 
     fn grant(&mut self, tenant: usize) {
-        let Some(state) = self.tenants.get_mut(tenant) else { return };
+        let Some(state) = self.tenants.get_mut(&tenant) else { return };
         state.held += 1;
         self.held += 1;
     }
 
     /// Updates the tenant's entry in `ready`.
     fn update_entry(&mut self, tenant: usize) {
-        let Some(state) = self.tenants.get_mut(tenant) else { return };
+        let Some(state) = self.tenants.get_mut(&tenant) else { return };
         let entry = state.queue_entry(tenant);
         if entry == state.entry {
             return;

@@ -16,9 +16,10 @@ use crate::settings::TenantLimits;
 /// By default, a tenant may use a quarter of a pool's instances.
 const DEFAULT_SHARE_DIVISOR: usize = 4;
 
-/// A fixed number of slots, shared by all tenants.
+/// Limits the slots of each tenant. If the tenants share one pool, it also limits their sum.
 #[derive(Debug)]
 pub(crate) struct FairSemaphore {
+    /// The size of the pool.
     capacity: usize,
     /// `host.max_instances`. Some pools have a lower capacity than this.
     max_instances: usize,
@@ -26,9 +27,20 @@ pub(crate) struct FairSemaphore {
 }
 
 impl FairSemaphore {
+    /// Creates the semaphore for one pool that all tenants share.
     pub(crate) fn new(capacity: usize, max_instances: usize) -> Self {
         let queue = Mutex::new(FairQueue::new(capacity));
         Self { capacity, max_instances, queue }
+    }
+
+    /// Creates the semaphore for tenants that each have a separate pool of this capacity, in their
+    /// worker process. No tenant then waits for another one's slots.
+    pub(crate) fn for_separate_pools(capacity: usize, max_instances: usize) -> Self {
+        Self { capacity, max_instances, queue: Mutex::new(FairQueue::new(usize::MAX)) }
+    }
+
+    pub(crate) fn remove_tenant(&self, tenant: usize) {
+        self.queue.lock().remove_tenant(tenant);
     }
 
     /// Adds a tenant or changes its limits.

@@ -75,6 +75,10 @@ impl LogBuffer {
         self.0.lock().update(handler, |log| log.dropped += 1);
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.lock().handlers.is_empty()
+    }
+
     /// Empties the buffer, and returns the lines by handler.
     pub(crate) fn take(&self) -> BTreeMap<String, HandlerLog> {
         std::mem::take(&mut *self.0.lock()).handlers

@@ -59,6 +59,12 @@ impl LogLimiter {
         allowed
     }
 
+    /// Whether a whole burst is allowed again, and all dropped lines were reported.
+    pub(crate) fn is_settled(&self, now: Instant) -> bool {
+        let state = self.0.lock();
+        state.full_at.is_none_or(|time| time <= now) && state.dropped.lines == 0
+    }
+
     /// Logs how many lines were dropped since the last report. Call this regularly. `allows`
     /// reports only when it drops another line, so it misses the last lines of a flood.
     pub(crate) fn report(&self, tenant: &str) {

@@ -26,6 +26,7 @@ struct State {
     /// What the kernel has measured for the tenant's workers. That includes calls that never
     /// answered, but lags behind. So the larger of the two figures counts.
     measured_cpu: Duration,
+    has_handled_message: bool,
 }
 
 impl Default for Meter {
@@ -36,6 +37,7 @@ impl Default for Meter {
             quota: Metered::UNLIMITED,
             reported_cpu: Duration::ZERO,
             measured_cpu: Duration::ZERO,
+            has_handled_message: false,
         }))
     }
 }
@@ -45,6 +47,7 @@ impl Meter {
     pub(crate) fn add_call(&self, calls: u64, usage: &CallUsage) {
         let mut state = self.0.lock();
         let cpu_micros = state.add_cpu(usage.cpu, Duration::ZERO);
+        state.has_handled_message |= calls > 0;
         state.add(Metered { calls, cpu_micros, ..Metered::traffic_of(usage) });
     }
 
@@ -65,10 +68,20 @@ impl Meter {
 
     /// Leaves a little processor time for later if there is nothing else.
     pub(crate) fn take(&self) -> Option<Metered> {
-        let new = &mut self.0.lock().new;
-        let is_idle =
-            new.cpu() < MIN_CPU && Metered { cpu_micros: 0, ..*new } == Metered::default();
-        (!is_idle).then(|| mem::take(new))
+        let mut state = self.0.lock();
+        (!state.is_idle()).then(|| mem::take(&mut state.new))
+    }
+
+    /// Like [`Self::take`], for a released tenant. It has no later usage, so this also takes a
+    /// little processor time, unless the tenant has handled no message.
+    pub(crate) fn take_rest(&self) -> Option<Metered> {
+        let mut state = self.0.lock();
+        state.has_rest().then(|| mem::take(&mut state.new))
+    }
+
+    /// Whether [`Self::take_rest`] would return something.
+    pub(crate) fn has_rest(&self) -> bool {
+        self.0.lock().has_rest()
     }
 
     pub(crate) fn set_quota(&self, quota: Metered) {
@@ -94,6 +107,14 @@ impl Meter {
 }
 
 impl State {
+    fn is_idle(&self) -> bool {
+        self.new.cpu() < MIN_CPU && Metered { cpu_micros: 0, ..self.new } == Metered::default()
+    }
+
+    fn has_rest(&self) -> bool {
+        !self.is_idle() || (self.has_handled_message && self.new.cpu_micros > 0)
+    }
+
     fn cpu(&self) -> Duration {
         self.reported_cpu.max(self.measured_cpu)
     }
@@ -127,6 +148,19 @@ mod tests {
         assert_eq!(meter.take(), None, "too little to be taken alone");
         meter.add_call(1, &call);
         assert_eq!(meter.take().unwrap().cpu_micros, 40);
+    }
+
+    #[test]
+    fn the_last_processor_time_counts_only_after_a_message() {
+        let meter = Meter::default();
+        meter.add_measured_cpu(Duration::from_micros(70));
+        assert_eq!(meter.take_rest(), None);
+
+        meter.add_call(1, &CallUsage::default());
+        assert_eq!(meter.take().unwrap().cpu_micros, 70);
+        meter.add_measured_cpu(Duration::from_micros(5));
+        assert_eq!(meter.take_rest().unwrap().cpu_micros, 5);
+        assert!(!meter.has_rest());
     }
 
     #[test]

@@ -14,10 +14,12 @@ mod usage;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use pumphouse_contract::isolation::WorkerStatus;
+use pumphouse_contract::metering::Metered;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::{HandlerUsage, TenantStatus, Usage};
 use tokio::sync::Semaphore;
@@ -44,10 +46,15 @@ pub(crate) const MAX_CONCURRENT_DEPLOYS: usize = 2;
 
 const MAX_UNLOADED_HANDLERS: usize = 64;
 
+/// A tenant's quota and the id of its reset are set before the tenant is loaded. The sandbox keeps
+/// them this long if the tenant then gets neither limits nor a handler.
+pub(crate) const MAX_TIME_TO_LOAD: Duration = Duration::from_mins(1);
+
 /// One tenant, shared by its handlers.
 #[derive(Debug)]
 pub(crate) struct Tenant {
-    /// Identifies the tenant in each [`FairSemaphore`].
+    /// Identifies the tenant in each [`FairSemaphore`] and in the memory budget. Ids are never
+    /// reused, so nothing that a forgotten tenant has left can count for another one.
     pub(crate) id: usize,
     pub(crate) name: Arc<str>,
     pub(crate) budget: Arc<TenantBudget>,
@@ -65,6 +72,8 @@ pub(crate) struct Tenant {
     log_limiter: LogLimiter,
     /// Its handlers by name.
     handlers: Mutex<BTreeMap<String, Weak<Owner>>>,
+    /// The earliest time to forget the tenant. `None` while it is loaded.
+    forget_at: Mutex<Option<Instant>>,
 }
 
 impl Tenant {
@@ -101,6 +110,43 @@ impl Tenant {
     pub(crate) fn forget_usage(&self) {
         self.usage.forget();
         self.meter.forget();
+    }
+
+    /// Whether the tenant was released, or hasn't been loaded yet.
+    pub(crate) fn is_released(&self) -> bool {
+        self.forget_at.lock().is_some()
+    }
+
+    pub(crate) fn take_metered(&self) -> Option<Metered> {
+        if self.is_released() { self.meter.take_rest() } else { self.meter.take() }
+    }
+
+    /// Whether forgetting the tenant would lose none of its output, and refill none of its budgets.
+    fn is_settled(&self, now: Instant) -> bool {
+        self.log_buffer.is_empty()
+            && !self.meter.has_rest()
+            && self.log_limiter.is_settled(now)
+            && self.rollback_budget.is_full(now)
+    }
+
+    fn status(&self, pools: &[Arc<FairSemaphore>]) -> TenantStatus {
+        let waiting_for_pools = pools.iter().map(|pool| pool.waiting(self.id));
+        let without_instance = self.calls_without_instance.load(Relaxed);
+        let (waits_for, cause) = self.budget.shortage().unzip();
+        TenantStatus {
+            name: self.name.to_string(),
+            usage: Usage { cpu: self.meter.cpu(), ..self.usage.snapshot() },
+            handlers: self.handler_usage(),
+            weight: self.limits.load().weight,
+            running: 0,
+            waiting: waiting_for_pools.sum::<usize>() + without_instance,
+            throttled: self.concurrency.is_throttled(),
+            workers: WorkerStatus {
+                waits_for,
+                shortage_cause: cause.flatten(),
+                ..WorkerStatus::default()
+            },
+        }
     }
 
     fn handler_usage(&self) -> Vec<HandlerUsage> {
@@ -173,7 +219,7 @@ impl Owner {
     }
 }
 
-/// All tenants that have limits or had handlers.
+/// All tenants that have limits or had handlers, until they are released and forgotten.
 #[derive(Debug)]
 pub(crate) struct TenantRegistry {
     pub(crate) budget: Arc<Budget>,
@@ -185,6 +231,7 @@ struct RegistryEntries {
     tenants: BTreeMap<Arc<str>, Arc<Tenant>>,
     /// The semaphore of each instance pool.
     pools: Vec<Arc<FairSemaphore>>,
+    next_id: usize,
 }
 
 impl TenantRegistry {
@@ -192,9 +239,9 @@ impl TenantRegistry {
         Self { budget, state: Mutex::default() }
     }
 
-    /// Creates the semaphore for an instance pool that all current and future tenants share.
-    pub(crate) fn add_pool(&self, size: usize, max_instances: usize) -> Arc<FairSemaphore> {
-        let pool = Arc::new(FairSemaphore::new(size, max_instances));
+    /// Tells an instance pool's semaphore about all current and future tenants.
+    pub(crate) fn add_pool(&self, semaphore: FairSemaphore) -> Arc<FairSemaphore> {
+        let pool = Arc::new(semaphore);
         let mut state = self.state.lock();
         state.tenants.values().for_each(|tenant| pool.set_tenant(tenant.id, &tenant.limits.load()));
         state.pools.push(pool.clone());
@@ -234,27 +281,13 @@ impl TenantRegistry {
     }
 
     pub(crate) fn status(&self) -> Vec<TenantStatus> {
-        let RegistryEntries { tenants, pools } = self.state.lock().clone();
-        let status = tenants.values().map(|tenant| {
-            let waiting_for_pools = pools.iter().map(|pool| pool.waiting(tenant.id));
-            let without_instance = tenant.calls_without_instance.load(Relaxed);
-            let (waits_for, cause) = tenant.budget.shortage().unzip();
-            TenantStatus {
-                name: tenant.name.to_string(),
-                usage: Usage { cpu: tenant.meter.cpu(), ..tenant.usage.snapshot() },
-                handlers: tenant.handler_usage(),
-                weight: tenant.limits.load().weight,
-                running: 0,
-                waiting: waiting_for_pools.sum::<usize>() + without_instance,
-                throttled: tenant.concurrency.is_throttled(),
-                workers: WorkerStatus {
-                    waits_for,
-                    shortage_cause: cause.flatten(),
-                    ..WorkerStatus::default()
-                },
-            }
-        });
-        status.collect()
+        let RegistryEntries { tenants, pools, .. } = self.state.lock().clone();
+        tenants.values().map(|tenant| tenant.status(&pools)).collect()
+    }
+
+    pub(crate) fn status_of(&self, name: &str) -> Option<TenantStatus> {
+        let pools = self.state.lock().pools.clone();
+        Some(self.get(name)?.status(&pools))
     }
 
     /// Logs how many log lines were dropped since the last report.
@@ -266,18 +299,65 @@ impl TenantRegistry {
         self.state.lock().tenants.values().cloned().collect()
     }
 
-    /// Returns the tenant with this name. If there is none, creates it with the default limits.
+    pub(crate) fn get(&self, name: &str) -> Option<Arc<Tenant>> {
+        self.state.lock().tenants.get(name).cloned()
+    }
+
+    /// Returns the tenant with this name, and keeps it until it is released. If there is none,
+    /// creates it with the default limits.
     pub(crate) fn get_or_create(&self, name: &str) -> Arc<Tenant> {
+        let tenant = self.prepare(name);
+        *tenant.forget_at.lock() = None;
+        tenant
+    }
+
+    /// Lets [`Self::forget_released`] remove the tenant.
+    pub(crate) fn release(&self, name: &str) -> Option<Arc<Tenant>> {
+        self.get(name).inspect(|tenant| *tenant.forget_at.lock() = Some(Instant::now()))
+    }
+
+    /// Removes the released tenants that nothing uses any more. `forget_workers` must drop its own
+    /// reference to the tenant, but only if that is the last one outside the registry.
+    pub(crate) fn forget_released(&self, now: Instant, forget_workers: impl Fn(&Arc<Tenant>)) {
+        let RegistryEntries { tenants, pools, .. } = &mut *self.state.lock();
+        tenants.retain(|_, tenant| {
+            if tenant.forget_at.lock().is_none_or(|time| now < time) || !tenant.is_settled(now) {
+                return true;
+            }
+            forget_workers(tenant);
+
+            // Nobody can get a new reference while the registry is locked. But the last user may
+            // have changed the tenant since the checks above, so repeat them.
+            let is_unused = Arc::get_mut(tenant).is_some_and(|tenant| {
+                Arc::strong_count(&tenant.budget) == 1
+                    && tenant.forget_at.get_mut().is_some_and(|time| time <= now)
+                    && tenant.is_settled(now)
+            });
+            if is_unused {
+                pools.iter().for_each(|pool| pool.remove_tenant(tenant.id));
+            }
+            !is_unused
+        });
+    }
+
+    /// Like [`Self::get_or_create`], but keeps a new or released tenant only for
+    /// [`MAX_TIME_TO_LOAD`].
+    pub(crate) fn prepare(&self, name: &str) -> Arc<Tenant> {
+        let forget_at = Instant::now() + MAX_TIME_TO_LOAD;
         let mut state = self.state.lock();
         if let Some(tenant) = state.tenants.get(name) {
+            if let Some(time) = &mut *tenant.forget_at.lock() {
+                *time = forget_at;
+            }
             return tenant.clone();
         }
 
-        let limits = TenantLimits::default();
+        let (id, limits) = (state.next_id, TenantLimits::default());
+        state.next_id += 1;
         let tenant = Arc::new(Tenant {
-            id: state.tenants.len(),
+            id,
             name: name.into(),
-            budget: TenantBudget::new(self.budget.clone(), state.tenants.len(), name.into()),
+            budget: TenantBudget::new(self.budget.clone(), id, name.into()),
             deploy_limit: Arc::new(Semaphore::new(MAX_CONCURRENT_DEPLOYS)),
             rollback_budget: RollbackBudget::default(),
             meter: Meter::default(),
@@ -288,6 +368,7 @@ impl TenantRegistry {
             usage: UsageRecorder::new(),
             log_limiter: LogLimiter::default(),
             handlers: Mutex::default(),
+            forget_at: Mutex::new(Some(forget_at)),
         });
 
         state.tenants.insert(tenant.name.clone(), tenant.clone());
@@ -321,7 +402,7 @@ mod tests {
     fn limits_apply_to_pools_that_were_added_before_or_after_the_tenant() {
         let tenants = TenantRegistry::new(Budget::new(None));
         let early = tenants.get_or_create("early");
-        let pool = tenants.add_pool(8, 8);
+        let pool = tenants.add_pool(FairSemaphore::new(8, 8));
         let late = tenants.get_or_create("late");
         for tenant in [&early, &late] {
             let available = || {

@@ -22,6 +22,10 @@ impl RollbackBudget {
         self.full_at.lock().is_none_or(|time| time < Instant::now() + MAX_BURST * REFILL_FACTOR)
     }
 
+    pub(crate) fn is_full(&self, now: Instant) -> bool {
+        self.full_at.lock().is_none_or(|time| time <= now)
+    }
+
     pub(crate) fn spend(&self, cpu: Duration) {
         let now = Instant::now();
         let mut full_at = self.full_at.lock();

@@ -102,6 +102,31 @@ impl Workers {
         }
     }
 
+    /// Ends the tenant's workers as soon as their instances have had their last calls.
+    pub(crate) fn release(&self, tenant: &str) {
+        let workers = self.tenants.lock().get(tenant).cloned();
+        workers.inspect(|workers| workers.release_workers());
+    }
+
+    /// The number of released tenants that have a worker.
+    pub(crate) fn released_tenants(&self) -> usize {
+        self.tenants.lock().values().filter(|it| it.is_released() && it.has_workers()).count()
+    }
+
+    /// Drops the state of a tenant's workers if it is no longer needed. The caller must have the
+    /// registry's reference to the tenant, and keep the registry locked.
+    pub(crate) fn try_forget(&self, tenant: &Arc<Tenant>, now: Instant) {
+        let mut tenants = self.tenants.lock();
+        // Any third reference to the tenant may belong to code that remembers its `generation`.
+        let is_unused = tenants
+            .get_mut(&tenant.name)
+            .and_then(Arc::get_mut)
+            .is_some_and(|it| it.is_settled(now) && Arc::strong_count(tenant) == 2);
+        if is_unused {
+            tenants.remove(&tenant.name);
+        }
+    }
+
     pub(crate) fn network(&self) -> &Network {
         &self.launcher.network
     }

@@ -22,6 +22,8 @@ const MAX_CREDIT: Duration = Duration::from_millis(20);
 /// How far a tenant's usage can be ahead of `Sharing::fair_usage` before it is paused. So tenants
 /// with about the same usage run at the same time, instead of taking turns.
 const MAX_LEAD: Duration = Duration::from_millis(30);
+/// How long the usage of a tenant without workers is remembered.
+const MAX_ABSENCE: Duration = Duration::from_secs(10);
 
 /// A tenant that has workers.
 pub(super) trait Contender {
@@ -52,6 +54,8 @@ struct Share {
     paused_demand: Option<usize>,
     /// How much longer the tenant counts as busy.
     busy_for: Duration,
+    /// The time since the tenant last had a worker.
+    absent_for: Duration,
 }
 
 impl Sharing {
@@ -66,9 +70,17 @@ impl Sharing {
         samples: &[(&impl Contender, Duration)],
         elapsed: Duration,
     ) -> bool {
+        // Compare first, so that a long pause of the host doesn't make it forget a paused tenant.
+        self.tenants.retain(|_, share| {
+            let is_recent = share.absent_for <= MAX_ABSENCE;
+            share.absent_for += elapsed;
+            is_recent
+        });
+
         let mut busy = Vec::new();
         for &(tenant, used) in samples {
             let share = self.tenants.entry(tenant.id()).or_default();
+            share.absent_for = Duration::ZERO;
             share.usage = share.usage.max(self.fair_usage.saturating_sub(MAX_CREDIT));
             share.usage += used * DEFAULT_WEIGHT / tenant.weight().max(1);
             let is_busy = share.paused_demand.is_some() || used > elapsed / BUSY_DIVISOR;
@@ -170,6 +182,17 @@ mod tests {
     #[test]
     fn more_threads_do_not_give_a_larger_share() {
         assert_eq!(shares(&[(100, 4), (100, 2), (100, 2)]), [33, 33, 33]);
+    }
+
+    #[test]
+    fn a_tenant_without_workers_is_forgotten() {
+        let new = |id| BusyTenant { id, weight: 100, threads: 1, is_paused: false.into() };
+        let (mut sharing, tenants) = (Sharing::new(1), [new(0), new(1)]);
+        sharing.update(&[(&tenants[0], STEP), (&tenants[1], STEP)], STEP);
+        for _ in 0..2 {
+            sharing.update(&[(&tenants[1], STEP)], MAX_ABSENCE * 2);
+        }
+        assert_eq!(Vec::from_iter(sharing.tenants.keys()), [&1]);
     }
 
     #[test]

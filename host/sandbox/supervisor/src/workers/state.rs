@@ -45,6 +45,8 @@ pub(super) struct WorkerState {
     pub(super) was_called: bool,
     /// A retired worker gets no new work.
     pub(super) is_retired: bool,
+    /// Whether its tenant was released, so that no further work is on its way to the worker.
+    pub(super) is_released: bool,
     pub(super) paused_since: Option<Instant>,
     /// How the worker ended. Once this is set, its process id may belong to another process, so
     /// don't signal or measure it.
@@ -185,6 +187,7 @@ impl WorkerState {
             last_used: Instant::now(),
             was_called: false,
             is_retired: false,
+            is_released: false,
             paused_since: None,
             end: None,
             in_host_call: 0,
@@ -265,6 +268,11 @@ impl WorkerState {
 
     pub(super) fn is_idle(&self, idle_timeout: Duration) -> bool {
         let idle = self.last_used.elapsed();
+        let is_empty = || self.objects.is_empty() && self.watchdog.tasks() == 0;
+        let is_sending = || self.sockets.has_lingering() || self.sockets.is_sending();
+        if self.is_released && is_empty() && !is_sending() {
+            return true;
+        }
         if self.is_busy() {
             return false;
         }

@@ -34,6 +34,10 @@ const MAX_SEPARATE_WORKERS: usize = 2;
 /// The host forgets all interrupted messages when it has this many. The list could otherwise grow
 /// forever, because other hosts may handle those messages.
 const MAX_INTERRUPTED: usize = 10_000;
+/// How long a released tenant's interrupted messages are remembered after the last interruption.
+/// Without them, a message that makes its worker fail might never be blamed, and could do so at
+/// each load of the tenant.
+const INTERRUPTED_REMEMBERED_FOR: Duration = Duration::from_mins(15);
 
 /// Identifies a message and its handler.
 pub(super) type MessageHash = u64;
@@ -61,6 +65,7 @@ struct WorkerSet {
     next_start: Option<Instant>,
     /// The messages that a failure has interrupted.
     interrupted: HashMap<MessageHash, NextWorker>,
+    last_interrupted_at: Option<Instant>,
     /// The last processor time of the workers that have ended since [`TenantWorkers::check`].
     final_cpu: Duration,
     failures: BTreeMap<WorkerFailure, u64>,
@@ -158,8 +163,33 @@ impl TenantWorkers {
     /// Lets the main worker finish its calls, and gives later ones to a new worker.
     pub(crate) fn retire_main_worker(&self) {
         let mut state = self.state.lock();
-        state.next_start = None;
-        state.main_worker.take().inspect(|worker| worker.retire());
+        let Some(worker) = state.main_worker.take() else { return };
+        worker.retire();
+        // Unloading a handler must not shorten the delay after a failure.
+        if worker.how_it_ended().is_none_or(|end| end.failure.is_none()) {
+            state.next_start = None;
+        }
+    }
+
+    /// Ends each worker as soon as it has no objects left.
+    pub(super) fn release_workers(&self) {
+        self.retire_main_worker();
+        self.workers().iter().for_each(|worker| worker.state.lock().is_released = true);
+    }
+
+    pub(super) fn is_released(&self) -> bool {
+        self.tenant.is_released()
+    }
+
+    /// Whether the tenant has no worker, and no failure affects its next one. Also drops a main
+    /// worker that has ended, because that refers to the tenant.
+    pub(super) fn is_settled(&mut self, now: Instant) -> bool {
+        let state = self.state.get_mut();
+        state.main_worker.take_if(|worker| worker.how_it_ended().is_some());
+        let is_recent = |time| now < time + INTERRUPTED_REMEMBERED_FOR;
+        state.workers.is_empty()
+            && state.next_start.is_none_or(|time| time <= now)
+            && (state.interrupted.is_empty() || !state.last_interrupted_at.is_some_and(is_recent))
     }
 
     pub(crate) fn generation(&self) -> u64 {
@@ -269,7 +299,8 @@ impl TenantWorkers {
             failure,
             WorkerFailure::Killed | WorkerFailure::OutOfMemory | WorkerFailure::Unresponsive
         );
-        let interrupted = &mut self.state.lock().interrupted;
+        let WorkerSet { interrupted, last_interrupted_at, .. } = &mut *self.state.lock();
+        *last_interrupted_at = Some(Instant::now());
         if interrupted.len() >= MAX_INTERRUPTED {
             interrupted.clear();
         }
