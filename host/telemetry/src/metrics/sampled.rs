@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use pumphouse_contract::Usage;
 use pumphouse_contract::isolation::{ConfinementPart, IsolationStatus};
+use pumphouse_contract::names::{ALL_TENANTS, split_tenant_subscription, tenant_subscription};
 use pumphouse_contract::ports::{
     Condition, Depth, HandlerStatus, SubscriptionStatus, TenantStatus, UnreadQueue,
 };
@@ -65,7 +66,7 @@ impl Sampler {
     }
 
     pub(super) fn sample(&mut self, status: &HostStatus, scrape: &mut Scrape) {
-        let names: HashSet<_> = status.subscriptions.iter().map(|status| &status.name).collect();
+        let names: HashSet<_> = status.subscriptions.iter().map(subscription_label).collect();
         self.depths.retain(|(name, _), _| names.contains(name));
         self.sources.retain(|name, _| names.contains(name));
         self.usage.update(&status.tenants);
@@ -323,26 +324,47 @@ fn sample_shared_store(store: SharedStoreStatus, scrape: &mut Scrape) {
     );
 }
 
+/// The tenants' parts of a shared subscription have one label, such as `events@*`.
+fn subscription_label(status: &SubscriptionStatus) -> String {
+    match split_tenant_subscription(&status.name) {
+        Some((shared, _)) => tenant_subscription(shared, ALL_TENANTS),
+        None => status.name.clone(),
+    }
+}
+
 fn sample_subscriptions(statuses: &[SubscriptionStatus], scrape: &mut Scrape) {
-    let statuses = Rows::by("subscription", statuses.iter().map(|status| (&status.name, status)));
+    let mut by_label = BTreeMap::<_, Vec<_>>::new();
+    for status in statuses {
+        by_label.entry(subscription_label(status)).or_default().push(status);
+    }
+    let groups = Rows::by("subscription", &by_label);
     scrape.gauge(
         "pumphouse_inflight",
         "Deliveries in progress",
-        statuses.map(|status| status.in_flight as f64),
+        groups.map(|group| group.iter().map(|status| status.in_flight as f64).sum()),
     );
 
     scrape.gauge(
         "pumphouse_oldest_in_progress_age_seconds",
         "Age of the oldest delivery in progress, 0 if there is none",
-        statuses.map(|status| status.oldest_in_progress.unwrap_or_default().as_secs_f64()),
+        groups.map(|group| {
+            let ages = group.iter().filter_map(|status| status.oldest_in_progress);
+            ages.max().unwrap_or_default().as_secs_f64()
+        }),
     );
 
     scrape.gauge(
         "pumphouse_oldest_unfinished_age_seconds",
         "Time since the first delivery of the oldest message that is being retried, 0 if there is none",
-        statuses.map(|status| status.oldest_unfinished.as_ref().map_or(0, |it| it.age_seconds) as f64),
+        groups.map(|group| {
+            let oldest = group.iter().filter_map(|status| status.oldest_unfinished.as_ref());
+            oldest.map(|message| message.age_seconds).max().unwrap_or(0) as f64
+        }),
     );
 
+    // The remaining metrics are 0 or 1, which says nothing about many tenants together.
+    let statuses = statuses.iter().filter(|it| split_tenant_subscription(&it.name).is_none());
+    let statuses = Rows::by("subscription", statuses.map(|status| (&status.name, status)));
     scrape.gauge(
         "pumphouse_subscription_healthy",
         "1 if the subscription handles its messages, has nothing to do or is paused, else 0",

@@ -4,6 +4,9 @@
 //! A handler or tenant gets a label with its name when it is first called, and keeps that label, so
 //! that no counter decreases or disappears. Once the maximum number of labels is reached, further
 //! handlers and tenants share the label [`OTHER`]. So a tenant's series always add up to its total.
+//!
+//! A tenant that is unloaded leaves the status, and its usage starts at zero when it returns. So
+//! the series add up each update's increase.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +26,14 @@ pub(super) struct UsageSeries {
     /// The sum of the tenants without a label.
     other_usage: Usage,
     other_load: Option<Load>,
+    /// The counters at the last update, of the active tenants that were in it.
+    last_reported: BTreeMap<String, Counters>,
+}
+
+#[derive(Debug, Default)]
+struct Counters {
+    usage: Usage,
+    worker_failures: BTreeMap<&'static str, u64>,
 }
 
 #[derive(Debug, Default)]
@@ -30,6 +41,7 @@ struct TenantSeries {
     handlers: BTreeMap<String, HandlerSeries>,
     /// The sum of the handlers without a label.
     other_usage: Usage,
+    total: Usage,
     load: Load,
 }
 
@@ -61,18 +73,33 @@ impl UsageSeries {
 
     pub(super) fn update(&mut self, tenants: &[TenantStatus]) {
         self.assign_labels(tenants);
-        let mut other_usage = Usage::default();
-        self.other_load = None;
+        let mut before = std::mem::take(&mut self.last_reported);
+        let mut other_increase = Usage::default();
+        self.tenants.values_mut().for_each(|series| series.load.clear_gauges());
+        self.other_load.iter_mut().for_each(Load::clear_gauges);
+
         for tenant in tenants {
-            if let Some(series) = self.tenants.get_mut(&tenant.name) {
-                series.update(tenant);
-            } else if was_active(tenant) {
-                other_usage = other_usage.plus(&tenant.usage);
-                self.other_load.get_or_insert_default().add(tenant);
+            let (series, before) =
+                (self.tenants.get_mut(&tenant.name), before.remove(&tenant.name));
+            if series.is_none() && before.is_none() && !was_active(tenant) {
+                continue;
+            }
+            let counters = Counters::of(tenant);
+            let increase = counters.since(&before.unwrap_or_default());
+            self.last_reported.insert(tenant.name.clone(), counters);
+
+            if let Some(series) = series {
+                series.update(tenant, &increase);
+            } else {
+                other_increase = other_increase.plus(&increase.usage);
+                self.other_load.get_or_insert_default().add(tenant, &increase);
             }
         }
 
-        self.other_usage = other_usage.combine(&self.other_usage, u64::max);
+        self.other_usage = other_increase.combine(&self.other_usage, u64::saturating_add);
+        for unloaded in before.keys() {
+            self.tenants.get_mut(unloaded).into_iter().for_each(TenantSeries::mark_unloaded);
+        }
     }
 
     /// Gives the remaining labels to tenants and handlers that were called. If there aren't enough,
@@ -130,7 +157,8 @@ impl UsageSeries {
 }
 
 impl TenantSeries {
-    fn update(&mut self, tenant: &TenantStatus) {
+    fn update(&mut self, tenant: &TenantStatus, increase: &Counters) {
+        self.total = increase.usage.combine(&self.total, u64::saturating_add);
         let mut other_peak = 0;
         for handler in &tenant.handlers {
             match self.handlers.get_mut(&handler.name) {
@@ -141,7 +169,7 @@ impl TenantSeries {
 
         // The usage of the handlers without a label is the tenant's total, minus the handlers with
         // a label. Adding up those without a label instead would miss handlers that were removed.
-        let mut remainder = tenant.usage;
+        let mut remainder = self.total;
         for series in self.handlers.values() {
             remainder = remainder.combine(&series.total, u64::saturating_sub);
         }
@@ -150,8 +178,28 @@ impl TenantSeries {
         // its handlers aren't read at exactly the same time.
         self.other_usage = remainder.combine(&self.other_usage, u64::max);
         self.other_usage.memory_recent_peak = other_peak;
-        self.load = Load::default();
-        self.load.add(tenant);
+        self.load.add(tenant, increase);
+    }
+
+    fn mark_unloaded(&mut self) {
+        self.other_usage.memory_recent_peak = 0;
+        self.handlers.values_mut().for_each(|series| series.update(&Usage::default()));
+    }
+}
+
+impl Counters {
+    fn of(tenant: &TenantStatus) -> Self {
+        let failures = tenant.workers.failures.iter().map(|(reason, n)| (reason.label(), *n));
+        Self { usage: tenant.usage, worker_failures: failures.collect() }
+    }
+
+    /// A counter that has decreased has started at zero again.
+    fn since(&self, before: &Self) -> Self {
+        let failures = self.worker_failures.iter().map(|(reason, count)| {
+            let before = before.worker_failures.get(reason).copied().unwrap_or(0);
+            (*reason, count.checked_sub(before).unwrap_or(*count))
+        });
+        Self { usage: self.usage.since(&before.usage), worker_failures: failures.collect() }
     }
 }
 
@@ -163,7 +211,12 @@ impl HandlerSeries {
 }
 
 impl Load {
-    fn add(&mut self, tenant: &TenantStatus) {
+    fn clear_gauges(&mut self) {
+        let worker_failures = std::mem::take(&mut self.worker_failures);
+        *self = Self { worker_failures, ..Self::default() };
+    }
+
+    fn add(&mut self, tenant: &TenantStatus, increase: &Counters) {
         self.instances += tenant.usage.instances;
         self.running += tenant.running;
         self.waiting += tenant.waiting;
@@ -171,8 +224,8 @@ impl Load {
         self.shortages.extend(tenant.workers.waits_for);
         self.workers += tenant.workers.processes.len();
         self.worker_memory += tenant.workers.memory;
-        for (reason, count) in &tenant.workers.failures {
-            *self.worker_failures.entry(reason.label()).or_default() += count;
+        for (reason, count) in &increase.worker_failures {
+            *self.worker_failures.entry(reason).or_default() += count;
         }
     }
 }

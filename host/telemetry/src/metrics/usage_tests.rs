@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use pumphouse_contract::HandlerUsage;
-use pumphouse_contract::isolation::WorkerStatus;
+use pumphouse_contract::isolation::{WorkerFailure, WorkerStatus};
 
 use super::*;
 
@@ -97,6 +97,29 @@ fn a_series_continues_if_its_handler_is_removed_and_added_again() {
     assert_eq!(scrape(&mut series, &host), [("a/1", 5)]);
     host.call("a/1", 2);
     assert_eq!(scrape(&mut series, &host), [("a/1", 7)]);
+}
+
+#[test]
+fn the_series_of_an_unloaded_tenant_continue_when_it_returns() {
+    // With no labels, the tenant counts as `_other`.
+    for (max_labels, label) in [(0, OTHER), (1, "a/1")] {
+        let (mut series, mut expected) = (UsageSeries::new(max_labels), 0);
+        for (loads, calls) in (1..).zip([5, 2, 9]) {
+            let mut host = Host::default();
+            host.call("a/1", calls);
+            let mut tenants = host.list();
+            tenants[0].workers.memory = 1 << 20;
+            tenants[0].workers.failures = vec![(WorkerFailure::Crashed, 1)];
+            series.update(&tenants);
+            series.update(&tenants);
+
+            expected += calls;
+            assert_eq!(scrape(&mut series, &Host::default()), [(label, expected)]);
+            let (_, load) = series.load_by_tenant().next().unwrap();
+            assert_eq!((load.worker_memory, load.worker_failures["crashed"]), (0, loads));
+            assert!(series.last_reported.is_empty());
+        }
+    }
 }
 
 /// No series decreases or disappears, their sum is the total number of calls, and their number is

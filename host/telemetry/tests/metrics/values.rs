@@ -357,6 +357,28 @@ fn counters_continue_after_a_reload() {
     assert_eq!(scrape.value("pumphouse_dedup_hits_total", ""), Some(2.0));
 }
 
+#[test]
+fn the_tenants_of_a_shared_subscription_share_its_series() {
+    let metrics = Metrics::new();
+    let labels = Subscription { name: "events@*", tenant: "*", handler: "*/events", ..ORDERS };
+    let load = || metrics.subscription(labels, None).record(Event::Duplicate);
+    std::thread::scope(|scope| (0..8).for_each(|_| drop(scope.spawn(load))));
+
+    let mut subscriptions = ["events@ann", "events@bob"].map(|it| status(it, Condition::Running));
+    subscriptions[1].oldest_in_progress = Some(SECOND);
+    let host = HostStatus { subscriptions: subscriptions.into(), ..HostStatus::default() };
+    let text = metrics.encode(&host);
+    assert!(!text.contains("events@ann"));
+    for (name, value) in [
+        ("pumphouse_dedup_hits_total", Some(8.0)),
+        ("pumphouse_inflight", Some(6.0)),
+        ("pumphouse_oldest_in_progress_age_seconds", Some(2.5)),
+        ("pumphouse_subscription_healthy", None),
+    ] {
+        assert_eq!(Scrape::parse(&text).value(name, r#"subscription="events@*""#), value, "{name}");
+    }
+}
+
 /// The native limit is the number of deliveries after which the broker itself moves a message to a
 /// dead-letter queue. The `s_7` in the test's name refers to rule S-7 in
 /// `docs/how-it-works/rules.md`.
