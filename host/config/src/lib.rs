@@ -38,6 +38,8 @@ pub use pumphouse_reader::units::{format_duration, format_size, parse_duration, 
 pub use pumphouse_reader::{Code, Diagnostic, Diagnostics, Secret, SecretError, Setting};
 pub use sections::binding::Binding;
 pub use sections::host::{Host, Log, TlsFiles};
+pub use sections::plan::Plan;
 pub use sections::root::Config;
-pub use sections::subscription::{Deduplicate, Semantics, Subscription};
+pub use sections::shared::Route;
+pub use sections::subscription::{Deduplicate, MOVE_DEADLINE, Semantics, Shared, Subscription};
 pub use sections::tenant::{DatabaseConfig, Grants, HandlerConfig, Tenant};

@@ -10,7 +10,7 @@ use pumphouse_contract::{Severity, TextError, text};
 use pumphouse_reader::{Code, Diagnostics, Problem, Report, join, read_document};
 use pumphouse_reader::{Secret, SecretError};
 
-use crate::analysis::{findings, rules, shared_store, sharing};
+use crate::analysis::{findings, plans, rules, shared_store, sharing};
 use crate::sections::root::Config;
 use crate::sections::tenant::{Grants, HandlerConfig};
 
@@ -88,7 +88,7 @@ pub fn check(
                 report,
             );
         }
-        for handler in config.handlers.values() {
+        for handler in all_handlers(config) {
             let key = handler.key_path("component");
             check_secrets(handler, report);
             if let Some(database) = &handler.grants.database {
@@ -206,14 +206,20 @@ fn parse_and_check(
     rules::check(&config, &report);
     shared_store::check(&config, &report);
     findings::check(&config, &report);
-    config.handlers.values().for_each(|handler| handler.warn_about_private_hosts(&report));
-    config.handlers.values().for_each(|handler| handler.warn_about_tcp_rules(&report));
+    plans::check(&config, &report);
+    all_handlers(&config).for_each(|handler| handler.warn_about_private_hosts(&report));
+    all_handlers(&config).for_each(|handler| handler.warn_about_tcp_rules(&report));
     check_files(&config, &report);
     let diagnostics = report.finish();
     if diagnostics.errors() > 0 {
         return Err(diagnostics);
     }
     Ok(Loaded { config, warnings: diagnostics })
+}
+
+/// The handlers of tenants and of plans.
+fn all_handlers(config: &Config) -> impl Iterator<Item = &HandlerConfig> {
+    config.handlers.values().chain(config.plans.values().flat_map(|plan| plan.handlers.values()))
 }
 
 fn read_text(path: &Path) -> Result<String, Diagnostics> {

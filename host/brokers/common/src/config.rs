@@ -22,6 +22,9 @@ pub const EMBEDDED: &str = "embedded";
 /// The key of the queues in the host's store. No broker may have it.
 pub const STORE: &str = "store";
 
+/// The key of the backlogs in the host's store, where messages wait for the tenants on plans.
+pub const BACKLOG: &str = "backlog";
+
 const LOOPBACK: [&str; 3] = ["localhost", "127.0.0.1", "[::1]"];
 
 /// What the host needs to know about a kind of broker. Start with [`BrokerInfo::new`].
@@ -165,6 +168,12 @@ impl ConnectionConfig {
     #[must_use]
     pub fn is_store(&self) -> bool {
         self.broker.key == STORE
+    }
+
+    /// Whether it reaches the backlog of a tenant on a plan.
+    #[must_use]
+    pub fn is_backlog(&self) -> bool {
+        self.broker.key == BACKLOG
     }
 
     /// Whether both connections reach the same broker, as far as their sections show.

@@ -101,8 +101,8 @@ use pumphouse_contract::ports::{Action, SettleError, Settlement, Source};
 pub use bookmark::{Bookmark, MemoryBookmark};
 pub use broker::{Broker, Brokers, SubscriptionView};
 pub use config::{
-    BrokerInfo, ConnectionConfig, EMBEDDED, Endpoint, NativeKeys, NativePolicy, Resource, STORE,
-    Section, SinkConfig, SourceConfig,
+    BACKLOG, BrokerInfo, ConnectionConfig, EMBEDDED, Endpoint, NativeKeys, NativePolicy, Resource,
+    STORE, Section, SinkConfig, SourceConfig,
 };
 pub use connection::{
     ConnectContext, Connection, OpenError, OpenSource, Position, SinkInfo, SourceInfo,

@@ -39,6 +39,8 @@ pub struct Changes {
     /// limits restarts the tenant's subscriptions only if `messages_rate` changed, or if
     /// `concurrency` was added or removed.
     pub tenants: Vec<String>,
+    /// Whether a plan or a shared subscription changed, which restarts the tenants on plans.
+    pub plans: bool,
     /// The changed keys that take effect only when the process restarts.
     pub at_restart: Vec<&'static str>,
 }
@@ -50,6 +52,7 @@ impl Changes {
         self.subscriptions.is_empty()
             && self.handlers.is_empty()
             && self.tenants.is_empty()
+            && !self.plans
             && self.at_restart.is_empty()
     }
 }
@@ -68,6 +71,7 @@ impl Config {
             subscriptions: diff(&index_subscriptions(old), &index_subscriptions(new)),
             handlers: diff(&index_handlers(old), &index_handlers(new)),
             tenants,
+            plans: plan_inputs(old) != plan_inputs(new),
             at_restart: keys.into_iter().map(|(key, _)| key).collect(),
         }
     }
@@ -182,6 +186,11 @@ fn index_subscriptions(config: &Config) -> BTreeMap<&String, impl PartialEq> {
         .collect()
 }
 
+/// The values whose change restarts the tenants on plans.
+fn plan_inputs(config: &Config) -> impl PartialEq {
+    (&config.plans, Vec::from_iter(config.shared_subscriptions()))
+}
+
 /// The values whose change restarts a handler. Adding or removing the tenant's concurrency limit is
 /// such a change, but changing its number isn't.
 fn handler_inputs(name: &str, config: &Config) -> Option<impl PartialEq> {
@@ -197,5 +206,6 @@ fn subscription_inputs(subscription: &Subscription, config: &Config) -> impl Par
         subscription,
         subscription.handlers().map(|name| handler_inputs(name, config)).collect::<Vec<_>>(),
         config.tenants.get(&subscription.tenant).map(|tenant| tenant.messages_rate),
+        subscription.shared.as_ref().map(|it| config.backlog_limits(&it.route.handler)),
     )
 }

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use pumphouse_contract::batch::{self, messages_per_call};
 use pumphouse_contract::effective_limits::EffectiveConcurrency;
-use pumphouse_reader::{Code, Problem, Report, join};
+use pumphouse_reader::{Code, Problem, Report};
 
 use super::effective::EffectiveSubscription;
 use crate::sections::root::Config;
+use crate::sections::tenant::tenant_path;
 
 /// A limit on concurrent calls.
 struct CallLimit {
@@ -19,9 +20,15 @@ struct CallLimit {
 
 impl Config {
     /// How many messages of each subscription can be in calls concurrently, by the subscription's name.
+    /// Only those of `tenant`, if given.
     #[must_use]
-    pub fn effective_concurrency(&self) -> BTreeMap<String, EffectiveConcurrency> {
-        let all = self.effective_subscriptions().into_iter().map(|effective| {
+    pub fn effective_concurrency(
+        &self,
+        tenant: Option<&str>,
+    ) -> BTreeMap<String, EffectiveConcurrency> {
+        let all =
+            self.subscriptions.iter().filter(|it| tenant.is_none_or(|name| it.tenant == name));
+        let all = all.filter_map(|it| self.effective_subscription(it)).map(|effective| {
             let subscription = effective.subscription;
             let lowest = lower_limits(self, effective).min_by_key(|limit| limit.max_calls);
             let concurrency = EffectiveConcurrency {
@@ -64,7 +71,7 @@ fn all_limits(
     effective: EffectiveSubscription<'_>,
 ) -> impl Iterator<Item = CallLimit> {
     let subscription = effective.subscription;
-    let tenant_key = format!("{}.limits.concurrency", join("tenants", &subscription.tenant));
+    let tenant_key = format!("{}.limits.concurrency", tenant_path(&subscription.tenant));
 
     // A handler with a condition (`when`) gets only some messages. Those messages can wait for it
     // while the other handlers carry on, so its limits don't slow down the whole subscription, and
@@ -85,6 +92,8 @@ fn all_limits(
     }
     limits.push((tenant_key, Some(config.tenant_concurrency(&subscription.tenant))));
     limits.push(("host.max_instances".to_owned(), Some(config.host.max_instances)));
+    // A shared subscription only moves messages, for which it needs no instances.
+    limits.retain(|_| subscription.shared.is_none());
 
     let size = messages_per_call(subscription.batch);
     limits.into_iter().filter_map(move |(key, max_calls)| {

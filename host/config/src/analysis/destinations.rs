@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use pumphouse_broker_common::{Endpoint, SourceConfig};
+use pumphouse_broker_common::{Endpoint, STORE, SourceConfig};
 
 use super::address::Addresses;
 use crate::sections::root::Config;
@@ -31,6 +31,19 @@ impl RejectionDestination {
 }
 
 impl Config {
+    /// The source that reads a tenant's dead letters in the store, and its address among the
+    /// [rejection destinations](Self::rejection_destinations).
+    #[must_use]
+    pub fn dead_letters_in_store(tenant: &str) -> (String, SourceConfig) {
+        (format!("{STORE} {tenant}"), store_queue::reader(tenant))
+    }
+
+    /// The tenant whose dead letters in the store have this address.
+    #[must_use]
+    pub fn tenant_in_address(address: &str) -> Option<&str> {
+        address.strip_prefix(STORE)?.strip_prefix(' ')
+    }
+
     /// The rejection destinations by address.
     #[must_use]
     pub fn rejection_destinations(&self) -> BTreeMap<String, RejectionDestination> {
@@ -41,8 +54,8 @@ impl Config {
         // The store keeps what it got before a subscription had a `dead_letter`, or was removed. So
         // it is listed for every tenant.
         let store_of = |tenant: &str| {
-            let reader = store_queue::reader(tenant);
-            (address_of(&reader.endpoint), RejectionDestination::new(reader))
+            let (address, reader) = Self::dead_letters_in_store(tenant);
+            (address, RejectionDestination::new(reader))
         };
         all.extend(self.tenants.keys().map(|tenant| store_of(tenant)));
 

@@ -17,6 +17,7 @@ use pumphouse_reader::units::format_duration;
 use crate::sections::binding::Binding;
 use crate::sections::condition::describe_condition;
 use crate::sections::root::Config;
+use crate::sections::subscription::Shared;
 use crate::sections::subscription::Subscription;
 use crate::sections::tenant::HandlerConfig;
 
@@ -36,21 +37,21 @@ impl Config {
     /// The subscriptions in the order of their names. Omits those with an unknown handler.
     #[must_use]
     pub fn effective_subscriptions(&self) -> Vec<EffectiveSubscription<'_>> {
+        self.subscriptions.iter().filter_map(|it| self.effective_subscription(it)).collect()
+    }
+
+    pub(super) fn effective_subscription<'a>(
+        &'a self,
+        subscription: &'a Subscription,
+    ) -> Option<EffectiveSubscription<'a>> {
         let all_handlers = &self.handlers;
         let store = match self.host.store {
             Some(_) => "the shared store",
             None if self.is_volatile() => "a temporary store",
             None => "the store in the state folder",
         };
-        let valid = self.subscriptions.iter().filter(|it| it.has_known_handlers(all_handlers));
-        valid
-            .map(|subscription| EffectiveSubscription {
-                subscription,
-                all_handlers,
-                store,
-                reported: None,
-            })
-            .collect()
+        let effective = EffectiveSubscription { subscription, all_handlers, store, reported: None };
+        subscription.has_known_handlers(all_handlers).then_some(effective)
     }
 }
 
@@ -129,6 +130,18 @@ impl<'a> EffectiveSubscription<'a> {
     /// All settings by name, as `pumphouse check --verbose` shows them.
     #[must_use]
     pub fn rows(&self) -> Vec<(&'static str, String)> {
+        if let Some(shared) = &self.subscription.shared {
+            // Most keys apply to each tenant, but these describe the shared source.
+            let Subscription { source, dead_letter, invalid_message, .. } =
+                self.subscription.clone();
+            let merged =
+                Subscription { source, dead_letter, invalid_message, ..shared.per_tenant.clone() };
+            let mut rows = EffectiveSubscription { subscription: &merged, ..*self }.rows();
+            rows.retain(|(name, _)| !matches!(*name, "lease" | "delivery_count"));
+            rows.insert(1, ("tenant", format!("header:{}", shared.route.header)));
+            return rows;
+        }
+
         let Subscription { source, dead_letter, invalid_message, .. } = self.subscription;
         let none = || "none".to_owned();
         let describe = |sink| {
@@ -273,6 +286,19 @@ impl fmt::Display for EffectiveSubscription<'_> {
         let Subscription { name, source, dead_letter, .. } = self.subscription;
         let handlers: Vec<_> = self.subscription.handlers().map(String::as_str).collect();
         let paused = if self.subscription.paused { " (paused)" } else { "" };
+        if let Some(Shared { route, per_tenant }) = self.subscription.shared.as_deref() {
+            let per_tenant =
+                EffectiveSubscription { subscription: per_tenant, reported: None, ..*self };
+            return write!(
+                f,
+                "{name}{paused}: {} → {} of the tenant in the header {}, {}, then {}",
+                source.endpoint,
+                route.handler,
+                route.header,
+                per_tenant.describe_deliveries(),
+                self.store
+            );
+        }
         write!(
             f,
             "{name}{paused}: {} → {}, {}",

@@ -71,6 +71,13 @@ fn to_facts(
 /// cause.
 pub(crate) fn check(config: &Config, report: &Report<'_>) {
     for finding in review(&config.facts()) {
+        // A shared subscription has no retries. Each plan's check covers those of its tenants.
+        let is_shared =
+            config.shared_subscriptions().any(|(it, _)| it.name == finding.subscription);
+        if is_shared && finding.severity == Severity::Warning {
+            continue;
+        }
+
         let table = join("subscriptions", &finding.subscription);
         let mut keys = related_keys(finding.rule).iter().map(|key| format!("{table}.{key}"));
         if keys.clone().any(|key| report.has_error(&key)) {

@@ -9,6 +9,7 @@ pub(crate) mod effective;
 pub(crate) mod findings;
 pub(crate) mod grants;
 mod limits;
+pub(crate) mod plans;
 pub(crate) mod rules;
 pub(crate) mod shared_store;
 pub(crate) mod sharing;

@@ -12,10 +12,9 @@ use pumphouse_reader::{Code, Problem, Report, join};
 use super::address::Addresses;
 use super::effective::EffectiveSubscription;
 use super::{batches, concurrency};
-use crate::sections::binding::publish_grants;
 use crate::sections::root::Config;
-use crate::sections::subscription::{Semantics, Subscription, sinks};
-use crate::sections::tenant::HandlerConfig;
+use crate::sections::subscription::{Semantics, Subscription, all_publish_grants, sinks};
+use crate::sections::tenant::{HandlerConfig, tenant_path};
 
 /// A handler whose deadline is at most this long gets no warning that a shutdown may abort its
 /// calls, because such calls are cheap to repeat.
@@ -27,7 +26,9 @@ pub(crate) fn review_by_brokers(config: &mut Config, report: &Report<'_>) {
     let mut views = Vec::new();
     for subscription in &mut config.subscriptions {
         let lease = subscription.lease(&config.handlers).renewable_length();
-        let key = subscription.deduplicate.as_ref().map(|deduplicate| &deduplicate.key);
+        let shared = subscription.shared.as_deref();
+        let deduplicate = shared.map_or(&subscription.deduplicate, |it| &it.per_tenant.deduplicate);
+        let key = deduplicate.as_ref().map(|deduplicate| &deduplicate.key);
         views.push(SubscriptionView {
             path: join("subscriptions", &subscription.name),
             concurrency: subscription.concurrency,
@@ -37,7 +38,7 @@ pub(crate) fn review_by_brokers(config: &mut Config, report: &Report<'_>) {
             deduplicates_by_id: key == Some(&DeduplicationKey::Id),
             discards: subscription.dead_letter.is_none(),
             sinks: sinks(&subscription.dead_letter, &subscription.invalid_message).collect(),
-            publishes_to: publish_grants(&subscription.bindings).collect(),
+            publishes_to: all_publish_grants(&subscription.bindings, shared).collect(),
             source: &mut subscription.source,
         });
     }
@@ -52,7 +53,10 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
 
     let addresses = Addresses::new(config);
     for subscription in &config.subscriptions {
-        check_unmatched(subscription, report);
+        // A tenant's subscription has the key of its shared one, where it does have an effect.
+        if !subscription.source.endpoint.connection.is_backlog() {
+            check_unmatched(subscription, report);
+        }
         check_guarantees(subscription, report);
         check_marks(subscription, config, report);
         check_backoff(subscription, report);
@@ -240,7 +244,7 @@ fn deadline_key(handler: &HandlerConfig, report: &Report<'_>) -> String {
     if report.is_set(&key) {
         return key;
     }
-    format!("{}.limits.deadline", join("tenants", &handler.tenant))
+    format!("{}.limits.deadline", tenant_path(&handler.tenant))
 }
 
 fn check_shutdown_timeout(handler: &HandlerConfig, timeout: Duration, report: &Report<'_>) {

@@ -51,7 +51,7 @@ fn check_cloud_identities(config: &Config, report: &Report<'_>) {
 
 /// Warns if `grants.tcp` lets a handler connect to a broker that the host uses. Only the broker's
 /// own access control then protects the messages of other tenants.
-fn check_tcp_grants(config: &Config, report: &Report<'_>) {
+pub(super) fn check_tcp_grants(config: &Config, report: &Report<'_>) {
     for handler in config.handlers.values() {
         for rule in &handler.grants.tcp {
             let mut connections = config.connections.iter();

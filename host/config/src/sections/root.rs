@@ -9,6 +9,7 @@ use pumphouse_reader::parser::string;
 
 use super::connection::BrokerSection;
 use super::host::Host;
+use super::plan::Plan;
 use super::subscription::Subscription;
 use super::tenant::{HandlerConfig, Tenant};
 
@@ -26,6 +27,8 @@ pub struct Config {
     pub tenants: BTreeMap<String, Tenant>,
     /// The handlers by full name, `tenant/handler`.
     pub handlers: BTreeMap<String, HandlerConfig>,
+    /// The plans by name.
+    pub plans: BTreeMap<String, Plan>,
     /// The subscriptions in the order of their names.
     pub subscriptions: Vec<Subscription>,
     /// A digest of the file's keys and values, with which hosts compare their configurations. It
@@ -37,12 +40,14 @@ impl PartialEq for Config {
     /// Ignores the digest, because setting a key to its default value changes the digest, but not
     /// the meaning.
     fn eq(&self, other: &Self) -> bool {
-        let Self { host, brokers, connections, tenants, handlers, subscriptions, digest: _ } = self;
+        let Self { host, brokers, connections, tenants, handlers, plans, subscriptions, digest: _ } =
+            self;
         *host == other.host
             && *brokers == other.brokers
             && *connections == other.connections
             && *tenants == other.tenants
             && *handlers == other.handlers
+            && *plans == other.plans
             && *subscriptions == other.subscriptions
     }
 }
@@ -53,9 +58,14 @@ impl Config {
         let sections = BrokerSection::read_all(root, brokers);
         let (tenants, handlers) = read_tenants(root, &sections);
 
+        let mut plans = BTreeMap::new();
+        root.named_tables("plans", |name, table| {
+            plans.insert(name.to_owned(), Plan::read(name, table, &sections));
+        });
+
         let mut subscriptions = Vec::new();
         root.named_tables("subscriptions", |name, table| {
-            subscriptions.extend(Subscription::read(name, table, &sections, &handlers));
+            subscriptions.extend(Subscription::read(name, table, &sections, &handlers, &plans));
         });
 
         // Only `pumphouse build` uses the value.
@@ -84,7 +94,7 @@ impl Config {
         }
 
         let (brokers, digest) = (brokers.clone(), root.digest_without("host"));
-        Self { host, brokers, connections, tenants, handlers, subscriptions, digest }
+        Self { host, brokers, connections, tenants, handlers, plans, subscriptions, digest }
     }
 
     /// Whether there are brokers, and all of them lose their messages when the process ends.

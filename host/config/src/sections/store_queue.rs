@@ -1,10 +1,12 @@
-//! The destination of rejected messages if the file names none: a queue in the host's store.
+//! The queues in the host's store: the destination of rejected messages if the file names none, and
+//! the backlogs of tenants on plans.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_broker_common::{
-    BrokerInfo, ConnectionConfig, Endpoint, Provision, STORE, Section, SinkConfig, SourceConfig,
+    BACKLOG, BrokerInfo, ConnectionConfig, Endpoint, Provision, STORE, Section, SinkConfig,
+    SourceConfig,
 };
 use pumphouse_contract::ports::{Capabilities, Counter, Ordering};
 
@@ -24,22 +26,41 @@ const CAPABILITIES: Capabilities = Capabilities {
     batch_may_share_key: false,
 };
 
-/// The connection of the queues in the host's store. It has no section in the file.
-fn store_connection() -> Arc<ConnectionConfig> {
-    let broker =
-        BrokerInfo { reports_depth: true, max_silence: Duration::ZERO, ..BrokerInfo::new(STORE) };
+/// These connections have no section in the file.
+fn connection(key: &'static str) -> Arc<ConnectionConfig> {
+    let broker = BrokerInfo {
+        reports_depth: true,
+        reports_first_delivery: key == BACKLOG,
+        max_silence: Duration::ZERO,
+        ..BrokerInfo::new(key)
+    };
     let (provision, section) = (Provision::Create, Section::default());
     Arc::new(ConnectionConfig { broker, name: None, provision, section })
 }
 
 /// Reads all of a tenant's queues. Its endpoint has the tenant's name.
 pub(crate) fn reader(tenant: &str) -> SourceConfig {
-    SourceConfig::new(Endpoint::new(&store_connection(), tenant), CAPABILITIES)
+    SourceConfig::new(Endpoint::new(&connection(STORE), tenant), CAPABILITIES)
 }
 
 /// One subscription's queue. Its name is `TENANT/SUBSCRIPTION`, but its address is the tenant's.
-pub(super) fn destination(tenant: &str, subscription: &str) -> SinkConfig {
+pub(crate) fn destination(tenant: &str, subscription: &str) -> SinkConfig {
     let reader = reader(tenant);
     let endpoint = Endpoint { name: format!("{tenant}/{subscription}"), ..reader.endpoint.clone() };
     SinkConfig { endpoint, reader, has_custom_reader: false }
+}
+
+/// A tenant's part of a shared subscription. Its endpoint has the name of the shared source, which
+/// handlers see, and the shared subscription's name as its short name.
+pub(super) fn backlog(subscription: &str, shared: &SourceConfig) -> SourceConfig {
+    let endpoint = Endpoint::new(&connection(BACKLOG), &shared.endpoint.name);
+    let capabilities = Capabilities {
+        max_wait: Duration::from_secs(20),
+        max_delay: Duration::from_hours(24 * 365),
+        count_advances: true,
+        ordering: shared.capabilities.ordering,
+        ..CAPABILITIES
+    };
+    let endpoint = Endpoint { short_name: subscription.to_owned(), ..endpoint };
+    SourceConfig { group: shared.group.clone(), ..SourceConfig::new(endpoint, capabilities) }
 }

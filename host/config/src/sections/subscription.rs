@@ -19,6 +19,8 @@ use pumphouse_reader::{Parser, Table};
 use super::binding::{Binding, publish_grants};
 use super::condition::reject_misplaced_condition;
 use super::connection::BrokerSection;
+use super::plan::Plan;
+use super::shared::Route;
 use super::tenant::HandlerConfig;
 use super::{endpoint, native, store_queue};
 
@@ -28,6 +30,10 @@ pub(crate) const NATIVE: &str = "native";
 /// By default, `concurrency` has room for this many batches: some run while others fill.
 const DEFAULT_BATCHES: usize = 4;
 const DEFAULT_BATCH_WAIT: Duration = Duration::from_millis(100);
+/// How many messages a shared subscription moves concurrently. They share their transactions.
+const MOVE_CONCURRENCY: usize = 512;
+/// The part of a lease for moving a message to its tenant's backlog.
+pub const MOVE_DEADLINE: Duration = Duration::from_secs(20);
 
 /// `[subscriptions.<subscription>]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,6 +79,18 @@ pub struct Subscription {
     pub semantics: Option<Semantics>,
     /// The order of messages that the file demands. Loading fails if the source can't give it.
     pub ordering: Option<Ordering>,
+    /// Set if `tenant` is. This subscription then only moves messages, and belongs to
+    /// [`ALL_TENANTS`](pumphouse_contract::names::ALL_TENANTS).
+    pub shared: Option<Box<Shared>>,
+}
+
+/// What a shared subscription has in addition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Shared {
+    /// Where each message goes.
+    pub route: Route,
+    /// The subscription that each tenant gets, apart from the names. It reads the tenant's backlog.
+    pub per_tenant: Subscription,
 }
 
 impl Subscription {
@@ -82,9 +100,46 @@ impl Subscription {
         table: &Table<'_>,
         sections: &[BrokerSection<'_>],
         handlers: &BTreeMap<String, HandlerConfig>,
+        plans: &BTreeMap<String, Plan>,
     ) -> Option<Self> {
-        let mut source = endpoint::read_source(table, sections);
-        let bindings = Binding::read_all(table, handlers);
+        let source = endpoint::read_source(table, sections);
+        let Some(route) = Route::read(table, plans) else {
+            let bindings = Binding::read_all(table, handlers);
+            return Self::read_rest(name, table, sections, source, bindings);
+        };
+        Some(Self::read_rest(name, table, sections, source, vec![route.binding()])?.share(route))
+    }
+
+    /// Divides the keys between the step that moves messages, and each tenant's subscription.
+    fn share(self, route: Route) -> Self {
+        let per_tenant = Self {
+            source: store_queue::backlog(&self.name, &self.source),
+            dead_letter: None, // set when the tenant is known
+            invalid_message: None,
+            paused: false,
+            reads_dead_letters: false,
+            ordering: None,
+            ..self.clone()
+        };
+        Self {
+            concurrency: MOVE_CONCURRENCY,
+            batch: None,
+            messages_rate: None,
+            policy: Policy { budget: Budget::Unlimited, ..Policy::default() },
+            deduplicate: None,
+            semantics: self.semantics.and(Some(Semantics::AtLeastOnce)),
+            shared: Some(Box::new(Shared { route, per_tenant })),
+            ..self
+        }
+    }
+
+    fn read_rest(
+        name: &str,
+        table: &Table<'_>,
+        sections: &[BrokerSection<'_>],
+        mut source: Option<SourceConfig>,
+        bindings: Vec<Binding>,
+    ) -> Option<Self> {
         let tenant = bindings.first().and_then(|first| first.handler.split('/').next());
         let tenant = tenant.unwrap_or_default().to_owned();
         let unmatched = [("reject", Unmatched::Reject), ("ack", Unmatched::Ack)];
@@ -123,6 +178,7 @@ impl Subscription {
             reads_dead_letters: table.optional("reads_dead_letters", boolean()).unwrap_or(false),
             semantics: table.optional("semantics", one_of(semantics)),
             ordering: table.optional("ordering", one_of(orderings)),
+            shared: None,
             // Keep this last, so that all keys are read even if the source is wrong.
             source: {
                 native::read(&table.table(NATIVE), source.as_mut(), sections);
@@ -154,13 +210,14 @@ impl Subscription {
 
     /// Whether each of its handlers has a condition, so that a message may match none.
     pub(crate) fn may_leave_unmatched(&self) -> bool {
-        self.bindings.iter().all(|binding| !binding.condition.is_empty())
+        self.shared.is_some() || self.bindings.iter().all(|it| !it.condition.is_empty())
     }
 
     /// Whether the subscription has handlers, and all of them are defined. If not, an error has
     /// already been reported.
     pub(crate) fn has_known_handlers(&self, handlers: &BTreeMap<String, HandlerConfig>) -> bool {
-        !self.bindings.is_empty() && self.handlers().all(|name| handlers.contains_key(name))
+        let are_defined = self.handlers().all(|name| handlers.contains_key(name));
+        self.shared.is_some() || (!self.bindings.is_empty() && are_defined)
     }
 
     /// The lease of its messages: how long the broker must hide a delivered message from other
@@ -170,8 +227,9 @@ impl Subscription {
     pub fn lease(&self, handlers: &BTreeMap<String, HandlerConfig>) -> LeaseBudget {
         let own = self.handlers().filter_map(|name| handlers.get(name));
         let deadlines: Duration = own.map(|handler| handler.limits.deadline).sum();
+        let moving = if self.shared.is_some() { MOVE_DEADLINE } else { Duration::ZERO };
         LeaseBudget {
-            deadline: deadlines + self.lease_for_batches,
+            deadline: deadlines + self.lease_for_batches + moving,
             // Time to start the call, to publish a dead letter, and to send the outcome to the
             // broker (to *settle* the message).
             margin: 10 * SECOND,
@@ -199,12 +257,14 @@ impl Subscription {
 
     /// Where its handlers may publish, each with the full path of its key.
     pub(crate) fn publish_grants(&self) -> impl Iterator<Item = (String, &Endpoint)> {
-        publish_grants(&self.bindings)
+        all_publish_grants(&self.bindings, self.shared.as_deref())
     }
 
     /// Where its handlers may publish, in the order of [`Self::publish_grants`].
     pub(crate) fn publishes_to(&self) -> impl Iterator<Item = &Endpoint> {
-        self.bindings.iter().flat_map(|binding| binding.publishes_to.values())
+        let in_plans = self.shared.iter().flat_map(|it| &it.route.publish_grants);
+        let own = self.bindings.iter().flat_map(|binding| binding.publishes_to.values());
+        own.chain(in_plans.map(|(_, destination)| destination))
     }
 
     /// Everywhere that the host sends messages for it: its sinks, and its handlers' destinations.
@@ -259,6 +319,15 @@ impl Subscription {
     pub(crate) fn key_path(&self, key: &str) -> String {
         format!("{}.{key}", join("subscriptions", &self.name))
     }
+}
+
+/// See [`Subscription::publish_grants`].
+pub(crate) fn all_publish_grants<'a>(
+    bindings: &'a [Binding],
+    shared: Option<&'a Shared>,
+) -> impl Iterator<Item = (String, &'a Endpoint)> {
+    let in_plans = shared.into_iter().flat_map(|it| &it.route.publish_grants);
+    publish_grants(bindings).chain(in_plans.map(|(key, destination)| (key.clone(), destination)))
 }
 
 /// The destinations that the file names, each with its key.

@@ -189,7 +189,17 @@ impl HandlerConfig {
 /// The full path of a key of the handler with this full name.
 pub(crate) fn handler_key_path(handler: &str, key: &str) -> String {
     let (tenant, name) = handler.split_once('/').unwrap_or_default();
-    format!("{}.{}.{key}", join("tenants", tenant), join("handlers", name))
+    format!("{}.{}.{key}", tenant_path(tenant), join("handlers", name))
+}
+
+/// The name that stands for any tenant on a plan while the file is checked. No tenant can have it.
+pub(crate) fn stand_in(plan: &str) -> String {
+    join("plans", plan)
+}
+
+/// The full path of a tenant's section, or of the plan of a [`stand_in`].
+pub(crate) fn tenant_path(tenant: &str) -> String {
+    if tenant.starts_with("plans.") { tenant.to_owned() } else { join("tenants", tenant) }
 }
 
 /// `grants`. Contains references to secrets, not their values. Only logging is granted by default.

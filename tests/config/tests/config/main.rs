@@ -18,6 +18,7 @@ mod grants;
 #[path = "../../../../host/config/tests/config/keys.rs"]
 mod keys;
 mod pgmq;
+mod plans;
 mod pubsub;
 mod reading;
 mod robustness;

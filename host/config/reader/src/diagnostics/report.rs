@@ -148,7 +148,7 @@ impl<'a> Report<'a> {
             self.unknown_keys.borrow_mut().push((self.diagnostics.borrow().len(), *key));
         }
         let (line, column) = position(self.text, span.start);
-        self.diagnostics.borrow_mut().push(Diagnostic {
+        let diagnostic = Diagnostic {
             severity,
             code: problem.code,
             file: self.file.to_owned(),
@@ -159,7 +159,12 @@ impl<'a> Report<'a> {
             allowed: problem.allowed,
             nearest: problem.nearest,
             span,
-        });
+        };
+        // A subscription is checked once for each plan.
+        let mut all = self.diagnostics.borrow_mut();
+        if !all.contains(&diagnostic) {
+            all.push(diagnostic);
+        }
     }
 
     pub(crate) fn record_file(&self, key: String, path: PathBuf) {
