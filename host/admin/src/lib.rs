@@ -41,6 +41,7 @@ mod server;
 
 pub use endpoints::dead_letters::JsonDeadLetter;
 pub use endpoints::logs::{LogEntry, LogPage};
+pub use endpoints::removal::SignupRequest;
 pub use endpoints::sign_in::NewSignInCode;
 pub use endpoints::timeline::MAX_SERIES;
 pub use endpoints::tokens::{JsonToken, TokenList, TokenRequest};

@@ -9,7 +9,7 @@ use pumphouse_contract::text;
 
 /// Checks a name before it becomes part of a URL.
 pub(crate) fn check_name(what: &str, name: &str) -> Result<()> {
-    let is_valid = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
+    let is_valid = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '@');
     anyhow::ensure!(
         !name.is_empty() && name.chars().all(is_valid),
         "invalid {what} name {name:?}; use letters, digits, `-`, `_` and `.`"

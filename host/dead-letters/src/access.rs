@@ -20,7 +20,7 @@ pub(crate) async fn watch(context: &Context, job: &Job, destinations: &[Destinat
 
     loop {
         // An error of the store is ignored here. If it lasts, the job stops at its next write.
-        if let Ok(tokens) = context.tokens.list().await {
+        if let Ok(tokens) = context.tokens.list_of(owner.tenant.clone()).await {
             let hash = tokens.into_iter().find(|token| token.name == *name).map(|token| token.hash);
             if hash.is_none_or(|hash| *first_hash.get_or_insert_with(|| hash.clone()) != hash) {
                 return job.progress.stop("its token was revoked or has expired");

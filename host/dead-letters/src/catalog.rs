@@ -1,6 +1,7 @@
 //! The trait through which dead-letter jobs learn about the host's configuration and reach its
 //! brokers. The runtime implements it. A *destination* is a queue or topic with dead letters.
 
+use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,12 +9,28 @@ use pumphouse_contract::TextError;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
 use pumphouse_contract::routing::all_handlers;
+use pumphouse_contract::store::StoreResult;
 use pumphouse_pump::Pump;
 
 /// The rejection destinations and subscriptions of a host. Errors are texts for the operator.
 pub trait Catalog: Send + Sync {
     /// All rejection destinations, sorted by name.
     fn destinations(&self) -> Vec<DestinationInfo>;
+
+    /// At least those that a tenant's subscriptions use.
+    fn destinations_of(&self, _tenant: &str) -> Vec<DestinationInfo> {
+        self.destinations()
+    }
+
+    /// Makes [`Self::destinations`] include those of the tenants that this host hasn't loaded.
+    fn find_sleeping(&self) -> StoreResult<'_, ()> {
+        Box::pin(ready(Ok(())))
+    }
+
+    /// Loads the tenant that owns a destination, and keeps it loaded until the result is dropped.
+    fn wake<'a>(&'a self, _destination: &'a str) -> StoreResult<'a, Box<dyn Send + Sync>> {
+        Box::pin(ready(Ok(Box::new(()) as _)))
+    }
 
     /// Opens a destination for reading. Fails if it has a dead-letter policy itself. Each read
     /// counts as a delivery, so that policy could move the messages away (D-5).

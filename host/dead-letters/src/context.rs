@@ -89,10 +89,23 @@ impl Context {
 
     /// The destinations that only this tenant's subscriptions use.
     pub(crate) fn owner(&self, tenant: &str) -> Owner {
-        let mut destinations = self.catalog.destinations();
+        let mut destinations = self.catalog.destinations_of(tenant);
         destinations.retain(|it| self.tenant_of(it).as_deref() == Some(tenant));
         let destinations = destinations.into_iter().map(|it| it.name).collect();
         Owner { tenant: tenant.to_owned(), destinations }
+    }
+
+    /// Call this before a query or a job. The operator's may concern any tenant.
+    pub(crate) async fn prepare(&self, filter: &Filter) -> Result<(), StoreError> {
+        if filter.owner.is_some() { Ok(()) } else { self.catalog.find_sleeping().await }
+    }
+
+    /// The destinations in the configuration that a filter may concern.
+    pub(crate) fn destination_names_for(&self, filter: &Filter) -> HashSet<String> {
+        match &filter.owner {
+            Some(owner) => owner.destinations.iter().cloned().collect(),
+            None => self.destination_names(),
+        }
     }
 
     /// The dead letter with this id, if the index or `overflow` has its message. Unlike
@@ -123,7 +136,10 @@ impl Context {
                 && filter.handler.as_deref().is_none_or(has_handler)
         };
 
-        let mut destinations = self.destinations_with_former(with_matches);
+        let mut destinations = match &filter.owner {
+            Some(owner) => self.catalog.destinations_of(&owner.tenant),
+            None => self.destinations_with_former(with_matches),
+        };
         destinations.retain(|destination| {
             // The subscriptions that filled an unused destination may have had any name.
             let may_have_more = match destination.is_unused {

@@ -26,7 +26,7 @@ const RECORD_DELAY: Duration = Duration::from_millis(200);
 /// Groups and counts the dead letters that match. If a broker counts more than the index, the index
 /// may only be lagging, so it is read once more after a short delay.
 pub(crate) async fn summarize(context: &Context, filter: &Filter) -> Result<Summary, StoreError> {
-    let depths = context.depths(context.destination_names());
+    let depths = context.depths(context.destination_names_for(filter));
     let depths: Depths = depths.take_until(sleep(DEPTH_TIMEOUT)).collect().await;
     let summary = count(context, filter, &depths).await?;
     if !summary.destinations.iter().any(DestinationCount::has_unknown) {
@@ -38,7 +38,7 @@ pub(crate) async fn summarize(context: &Context, filter: &Filter) -> Result<Summ
 }
 
 async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Summary, StoreError> {
-    let configured = context.destination_names();
+    let configured = context.destination_names_for(filter);
     let new_count = |name: &String| DestinationCount {
         name: name.clone(),
         is_configured: configured.contains(name),
@@ -153,5 +153,8 @@ async fn find_without_message(
 }
 
 pub(crate) fn query_for(context: &Context, filter: &Filter) -> Query {
-    Query { filter: filter.clone(), configured: Vec::from_iter(context.destination_names()) }
+    Query {
+        filter: filter.clone(),
+        configured: Vec::from_iter(context.destination_names_for(filter)),
+    }
 }

@@ -99,11 +99,17 @@ impl DeadLetters for DeadLetterService {
     }
 
     fn summary(&self, filter: Filter) -> StoreResult<'_, Summary> {
-        Box::pin(async move { query::summarize(&self.context, &filter).await })
+        Box::pin(async move {
+            self.context.prepare(&filter).await?;
+            query::summarize(&self.context, &filter).await
+        })
     }
 
     fn list(&self, filter: Filter, after: Option<String>, limit: usize) -> StoreResult<'_, Page> {
-        Box::pin(async move { query::list(&self.context, &filter, after, limit).await })
+        Box::pin(async move {
+            self.context.prepare(&filter).await?;
+            query::list(&self.context, &filter, after, limit).await
+        })
     }
 
     fn get(&self, id: String) -> StoreResult<'_, Option<DeadLetter>> {
@@ -115,6 +121,7 @@ impl DeadLetters for DeadLetterService {
 
     fn start(&self, request: JobRequest) -> StoreResult<'_, Option<String>> {
         Box::pin(async {
+            self.context.prepare(&request.filter).await?;
             let job = Job::new(request, self.context.clock.wall());
             let id = job.progress.id.clone();
             // Save the job before returning its id, because the client's next request about it may
@@ -185,7 +192,12 @@ async fn run(context: &Context, job: &Job) {
         Ok(Plan { selection, destinations }) => {
             let passes: Vec<_> = destinations
                 .iter()
-                .map(|destination| pass::run(context, job, &selection, destination))
+                .map(|destination| async {
+                    match context.catalog.wake(&destination.name).await {
+                        Ok(_awake) => pass::run(context, job, &selection, destination).await,
+                        Err(error) => job.progress.add_error(error.to_string()),
+                    }
+                })
                 .collect();
             let passes = stream::iter(passes).buffer_unordered(MAX_CONCURRENT_DESTINATIONS);
             let watch = access::watch(context, job, &destinations).then(|()| pending::<()>());

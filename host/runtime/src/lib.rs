@@ -33,6 +33,7 @@
 //! | `host` | Starts, reloads and stops everything. |
 //! | `api` | Answers the admin API. |
 //! | `tasks` | Repeats work in the background. |
+//! | `plans` | Loads and unloads the tenants on plans. |
 //! | `services` | Collects what the API and the tasks share. |
 //! | `timeline` | Records the last hour. |
 //! | `subscriptions` | Starts the pumps, and knows which of them run or are paused. |
@@ -48,6 +49,7 @@ mod error;
 mod handlers;
 mod host;
 mod metering;
+mod plans;
 mod services;
 mod state_folder;
 mod subscriptions;

@@ -10,7 +10,9 @@ use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::Response;
-use pumphouse_contract::names::tenant_of;
+use parking_lot::Mutex;
+use pumphouse_contract::names::{split_tenant_subscription, tenant_of};
+use pumphouse_contract::ports::{Actor, SubscriptionStatus};
 use pumphouse_store::tokens::{Role, Token};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -18,7 +20,7 @@ use utoipa::ToSchema;
 use crate::access::tenant_view;
 use crate::http::response::{ApiError, ApiResult, json_response};
 use crate::json::Problem;
-use crate::ports::{AdminPorts, Author};
+use crate::ports::{AdminPorts, Author, AwakeGuard};
 
 /// The name of the operator's token. No tenant's token can have this name, because theirs contain a
 /// slash.
@@ -37,15 +39,23 @@ pub(crate) struct Caller {
     role: Role,
     /// The ports for this caller. For a tenant, they show only what the tenant owns.
     ports: Arc<AdminPorts>,
+    /// The tenants on plans that stay awake until the request ends.
+    awake: Arc<Mutex<Vec<AwakeGuard>>>,
 }
 
 impl Caller {
     pub(crate) fn operator(sender: &str, ports: Arc<AdminPorts>) -> Self {
         let description = format!("{sender} with token {OPERATOR}");
-        Self { name: OPERATOR.to_owned(), description, tenant: None, role: Role::Operate, ports }
+        let (name, awake) = (OPERATOR.to_owned(), Arc::default());
+        Self { name, description, tenant: None, role: Role::Operate, ports, awake }
     }
 
-    pub(crate) fn with_token(sender: &str, token: &Token, ports: &Arc<AdminPorts>) -> Self {
+    pub(crate) fn with_token(
+        sender: &str,
+        token: &Token,
+        awake: Option<AwakeGuard>,
+        ports: &Arc<AdminPorts>,
+    ) -> Self {
         let tenant = tenant_of(&token.name);
         Self {
             name: token.name.clone(),
@@ -53,6 +63,7 @@ impl Caller {
             tenant: Some(tenant.to_owned()),
             role: token.role,
             ports: Arc::new(tenant_view::ports(tenant, ports)),
+            awake: Arc::new(Mutex::new(Vec::from_iter(awake))),
         }
     }
 
@@ -63,6 +74,51 @@ impl Caller {
 
     pub(crate) fn is_operator(&self) -> bool {
         self.tenant.is_none()
+    }
+
+    pub(crate) fn may_see(&self, tenant: &str) -> bool {
+        self.tenant.as_deref().is_none_or(|own| own == tenant)
+    }
+
+    /// Lets the operator's ports show a tenant on a plan, until the request ends. A tenant's token
+    /// has woken its own tenant already, and wakes no other.
+    pub(crate) async fn wake(&self, tenant: &str) -> ApiResult<()> {
+        if self.is_operator() {
+            let guard = self.ports.plans.wake(tenant, Actor::Operator).await?;
+            self.awake.lock().extend(guard);
+        }
+        Ok(())
+    }
+
+    /// The caller as if it could see only this tenant, if one is given.
+    pub(crate) async fn narrow(self, tenant: Option<&str>) -> ApiResult<Self> {
+        let Some(tenant) = tenant else { return Ok(self) };
+        self.wake(tenant).await?;
+        if !self.may_see(tenant) || self.ports.limits.tenant(tenant).is_none() {
+            let error = format!("unknown tenant {tenant:?}; `pumphouse tenants` lists them");
+            return Err(ApiError(StatusCode::NOT_FOUND, error));
+        }
+
+        let ports = Arc::new(tenant_view::ports(tenant, &self.ports));
+        Ok(Self { tenant: Some(tenant.to_owned()), ports, ..self })
+    }
+
+    /// The status of the subscriptions that this caller may see, including the one with this name if
+    /// its tenant sleeps.
+    pub(crate) async fn subscriptions_with(
+        &self,
+        name: &str,
+    ) -> ApiResult<Vec<SubscriptionStatus>> {
+        let Some((_, tenant)) = split_tenant_subscription(name) else {
+            return Ok(self.ports.subscriptions.list());
+        };
+        self.wake(tenant).await?;
+        Ok(self.ports.subscriptions.list_of(tenant))
+    }
+
+    /// Whether this caller may see a subscription with this name.
+    pub(crate) async fn has_subscription(&self, name: &str) -> ApiResult<bool> {
+        Ok(self.subscriptions_with(name).await?.iter().any(|status| status.name == name))
     }
 
     /// The host as this caller sees it. Fails if the token has a lower role.
@@ -92,13 +148,14 @@ impl Caller {
     /// Like [`ports`](Self::ports), but also checks the handler that a request's path names, and
     /// returns its full name. Another tenant's handler gives the same error as one that doesn't
     /// exist.
-    pub(crate) fn handler(
+    pub(crate) async fn handler(
         &self,
         needed: Role,
         (tenant, handler): &(String, String),
     ) -> ApiResult<(&AdminPorts, String)> {
         let (ports, name) = (self.ports(needed)?, format!("{tenant}/{handler}"));
-        if !ports.handlers.list().iter().any(|status| status.name == name) {
+        self.wake(tenant).await?;
+        if !ports.handlers.list_of(tenant).iter().any(|status| status.name == name) {
             let error = format!("unknown handler {name:?}; `pumphouse status` lists them");
             return Err(ApiError(StatusCode::NOT_FOUND, error));
         }

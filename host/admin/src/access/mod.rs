@@ -18,6 +18,7 @@ use axum::middleware::Next;
 use parking_lot::Mutex;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::names::tenant_of;
+use pumphouse_contract::ports::Actor;
 use pumphouse_store::tokens::Token;
 use subtle::ConstantTimeEq;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -28,7 +29,7 @@ use crate::access::token_cache::{StoreUnavailable, TokenCache};
 use crate::http::response::{ApiError, ApiResult};
 use crate::http::stages::{Client, StageTracker};
 use crate::http::ui;
-use crate::ports::AdminPorts;
+use crate::ports::{AdminPorts, AwakeGuard};
 
 /// Lets people and secret scanners recognize a token.
 pub(crate) const TOKEN_PREFIX: &str = "ph_";
@@ -72,18 +73,19 @@ impl Access {
             return Ok(Some(Caller::operator(&sender, self.ports.clone())));
         }
 
-        let Some(token) = self.find_token(secret).await? else {
+        let Some((token, awake)) = self.find_token(secret).await? else {
             self.refusals.record(address);
             return Ok(None);
         };
-        Ok(Some(Caller::with_token(&sender, &token, &self.ports)))
+        Ok(Some(Caller::with_token(&sender, &token, awake, &self.ports)))
     }
 
     fn is_operator(&self, secret: &str) -> bool {
         secret.as_bytes().ct_eq(self.ports.token.borrow().as_bytes()).into()
     }
 
-    async fn find_token(&self, secret: &str) -> ApiResult<Option<Token>> {
+    /// Wakes the token's tenant if it is on a plan.
+    async fn find_token(&self, secret: &str) -> ApiResult<Option<(Token, Option<AwakeGuard>)>> {
         if !secret.starts_with(TOKEN_PREFIX) {
             return Ok(None);
         }
@@ -93,17 +95,23 @@ impl Access {
                 "the token can't be checked, because the store is unavailable; try again later";
             ApiError(StatusCode::SERVICE_UNAVAILABLE, error.into())
         })?;
-        Ok(token.filter(|token| self.is_active(tenant_of(&token.name))))
-    }
+        let Some(token) = token else { return Ok(None) };
 
-    fn is_active(&self, tenant: &str) -> bool {
-        self.ports.limits.tenant(tenant).is_some()
-            && !self.ports.tenant_lifecycle.is_suspended(tenant)
+        let (ports, tenant) = (&self.ports, tenant_of(&token.name));
+        let awake = ports.plans.wake(tenant, Actor::Tenant).await?;
+        let is_in_file = || !ports.plans.is_loaded(tenant) && ports.limits.tenant(tenant).is_some();
+        let is_active =
+            awake.is_some() || (is_in_file() && !ports.tenant_lifecycle.is_suspended(tenant));
+        Ok(is_active.then_some((token, awake)))
     }
 
     fn acquire_request(&self, tenant: &str) -> ApiResult<OwnedSemaphorePermit> {
         let new_limit = || Arc::new(Semaphore::new(MAX_REQUESTS_PER_TENANT));
         let mut limits = self.request_limits.lock();
+        // Cleaning up only at powers of two keeps the average cost constant.
+        if !limits.contains_key(tenant) && limits.len().is_power_of_two() {
+            limits.retain(|_, limit| Arc::strong_count(limit) > 1);
+        }
         let limit = limits.entry(tenant.to_owned()).or_insert_with(new_limit);
 
         limit.clone().try_acquire_owned().map_err(|_| {

@@ -39,6 +39,7 @@ pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
         // subscription. An endpoint must first check that the caller owns that name, with the
         // filtered ports above or with `Caller::handler`.
         limits: all.limits.clone(),
+        plans: all.plans.clone(),
         values: all.values.clone(),
         logs: all.logs.clone(),
         usage: all.usage.clone(),
@@ -77,9 +78,7 @@ impl TenantView {
 
 impl Subscriptions for TenantView {
     fn list(&self) -> Vec<SubscriptionStatus> {
-        let mut subscriptions = self.all.subscriptions.list();
-        subscriptions.retain(|status| tenant_of(&status.handler) == self.tenant);
-        subscriptions
+        self.all.subscriptions.list_of(&self.tenant)
     }
 
     /// A tenant doesn't learn why a configuration was rejected, because the errors quote the
@@ -92,10 +91,8 @@ impl Subscriptions for TenantView {
         self.all.subscriptions.depths(Some(&self.tenant))
     }
 
-    fn warnings(&self) -> BTreeMap<String, Vec<String>> {
-        let (mut warnings, names) = (self.all.subscriptions.warnings(), self.subscription_names());
-        warnings.retain(|name, _| names.contains(name));
-        warnings
+    fn warnings(&self, _: Option<&str>) -> BTreeMap<String, Vec<String>> {
+        self.all.subscriptions.warnings(Some(&self.tenant))
     }
 
     fn unread_queues(&self) -> Vec<UnreadQueue> {
@@ -121,11 +118,8 @@ impl Subscriptions for TenantView {
 }
 
 impl TimelinePort for TenantView {
-    fn last_depths(&self) -> BTreeMap<String, u64> {
-        let names = self.subscription_names();
-        let mut depths = self.all.timeline.last_depths();
-        depths.retain(|name, _| names.contains(name));
-        depths
+    fn last_depths(&self, _: Option<&str>) -> BTreeMap<String, u64> {
+        self.all.timeline.last_depths(Some(&self.tenant))
     }
 
     fn chart<'a>(
@@ -151,17 +145,13 @@ impl Deliveries for TenantView {
 
 impl Handlers for TenantView {
     fn list(&self) -> Vec<HandlerStatus> {
-        let mut handlers = self.all.handlers.list();
-        handlers.retain(|status| tenant_of(&status.name) == self.tenant);
-        handlers
+        self.all.handlers.list_of(&self.tenant)
     }
 }
 
 impl Tenants for TenantView {
     fn list(&self) -> Vec<TenantStatus> {
-        let mut tenants = self.all.tenants.list();
-        tenants.retain(|status| status.name == self.tenant);
-        tenants
+        Vec::from_iter(self.all.tenants.get(&self.tenant))
     }
 
     fn isolation(&self) -> IsolationStatus {
@@ -223,6 +213,8 @@ impl DeadLetters for TenantView {
 
 impl Hosts for TenantView {
     fn reports(&self, is_local: bool) -> BoxFuture<'_, Reports> {
-        Box::pin(async move { self.all.hosts.reports(is_local).await.for_tenant(&self.tenant) })
+        Box::pin(async move {
+            self.all.hosts.reports_about(&self.tenant, is_local).await.for_tenant(&self.tenant)
+        })
     }
 }

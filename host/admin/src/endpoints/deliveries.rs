@@ -38,7 +38,7 @@ pub(crate) async fn read_deliveries(
     }
 
     if let Some(name) = &subscription
-        && !ports.subscriptions.list().iter().any(|status| status.name == *name)
+        && !caller.has_subscription(name).await?
     {
         let Some(next) = after else {
             return Err(ApiError(StatusCode::NOT_FOUND, format!("no subscription {name:?}")));

@@ -70,7 +70,7 @@ pub(crate) async fn read_logs(
     Path(path): Path<(String, String)>,
     query: Result<Query<LogQuery>, QueryRejection>,
 ) -> ApiResult {
-    let (ports, handler) = caller.handler(Role::Read, &path)?;
+    let (ports, handler) = caller.handler(Role::Read, &path).await?;
     let after = query?.after;
     let stored = ports.logs.read(handler, after.unwrap_or(0)).await?;
 

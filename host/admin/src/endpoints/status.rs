@@ -7,6 +7,7 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Extension, Path, Query};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use pumphouse_contract::names::split_tenant_subscription;
 use pumphouse_contract::ports::Actor;
 use pumphouse_store::dead_letters::Filter;
 use pumphouse_store::tokens::Role;
@@ -68,6 +69,9 @@ pub(crate) struct StatusQuery {
     /// dead letters they have.
     #[serde(default)]
     attention: bool,
+    /// Only this tenant. Otherwise the operator sees only the tenants on plans that a host has
+    /// loaded.
+    tenant: Option<String>,
 }
 
 /// Returns the state of subscriptions and handlers
@@ -79,15 +83,20 @@ pub(crate) async fn status(
     caller: Caller,
     query: Result<Query<StatusQuery>, QueryRejection>,
 ) -> ApiResult {
+    let Query(StatusQuery { waiting, local, attention, tenant }) = query?;
+    let caller = caller.narrow(tenant.as_deref()).await?;
     let ports = caller.ports(Role::Read)?;
-    let Query(StatusQuery { waiting, local, attention }) = query?;
-    let depths =
-        if waiting { ports.subscriptions.depths(None).await } else { ports.timeline.last_depths() };
+    let depths = if waiting {
+        ports.subscriptions.depths(None).await
+    } else {
+        ports.timeline.last_depths(None)
+    };
     let reports = ports.hosts.reports(local).await;
     let living = reports.living();
 
-    let mut subscriptions = totals::subscriptions(&reports, &depths, &ports.limits.concurrency());
-    let mut warnings = ports.subscriptions.warnings();
+    let concurrency = ports.limits.concurrency(caller.tenant.as_deref());
+    let mut subscriptions = totals::subscriptions(&reports, &depths, &concurrency);
+    let mut warnings = ports.subscriptions.warnings(None);
     for subscription in &mut subscriptions {
         subscription.warnings = warnings.remove(&subscription.name).unwrap_or_default();
     }
@@ -162,13 +171,17 @@ pub(crate) async fn resume(caller: Caller, Path(name): Path<String>) -> ApiResul
 
 async fn set_paused(caller: &Caller, subscription: &str, is_paused: bool) -> ApiResult {
     let ports = caller.ports(Role::Operate)?;
-    if !ports.subscriptions.list().iter().any(|status| status.name == subscription) {
+    if !caller.has_subscription(subscription).await? {
         let error = format!("unknown subscription {subscription:?}; `pumphouse status` lists them");
         return Err(ApiError(StatusCode::NOT_FOUND, error));
     }
 
     let by = if caller.is_operator() { Actor::Operator } else { Actor::Tenant };
-    let result = ports.subscriptions.set_paused(subscription, is_paused, by).await;
+    let result = match split_tenant_subscription(subscription) {
+        // Such a pause is only in the store, so a failure has changed nothing.
+        Some(_) => Ok(ports.plans.set_paused(subscription, is_paused, by).await?),
+        None => ports.subscriptions.set_paused(subscription, is_paused, by).await,
+    };
     // `Ok(false)` means that the change was refused.
     if result == Ok(false) {
         let error = format!(

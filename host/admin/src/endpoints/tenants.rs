@@ -8,6 +8,7 @@ use axum::http::StatusCode;
 use pumphouse_contract::Usage;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{HandlerStatus, TenantStatus};
+use pumphouse_store::signups::{Signup, SignupQuery, SignupState};
 use pumphouse_store::tokens::Role;
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -25,6 +26,13 @@ pub(crate) struct TenantsQuery {
     limit: Option<usize>,
     #[serde(default)]
     after: String,
+    /// Only the names that contain this text, in any case.
+    #[serde(default)]
+    search: String,
+    /// Only the tenants that are suspended, or whose messages wait for a deployment, a resume or the
+    /// end of a problem.
+    #[serde(default)]
+    attention: bool,
 }
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -40,18 +48,50 @@ pub(crate) struct HandlersQuery {
 type ParsedQuery<T> = Result<Query<T>, QueryRejection>;
 
 /// Lists tenants with their limits and usage
+///
+/// `usage`, `running` and `waiting` are this host's figures. For a tenant on a plan, they start at
+/// zero whenever the host loads it. `/v1/usage` has the figures for a bill.
 #[utoipa::path(get, path = "/v1/tenants", params(TenantsQuery),
     responses((status = OK, description = "One page", body = TenantList), Problem))]
 pub(crate) async fn list_tenants(caller: Caller, query: ParsedQuery<TenantsQuery>) -> ApiResult {
     let ports = caller.ports(Role::Read)?;
-    let Query(query) = query?;
-    let all = ports.tenants.list();
-    let remaining = all.into_iter().filter(|tenant| tenant.name > query.after);
-    let (page, next) = paginate(remaining, query.limit, |tenant| &tenant.name);
+    let Query(TenantsQuery { limit, after, search, attention }) = query?;
+    // PostgreSQL refuses such a text.
+    if after.contains('\0') || search.contains('\0') {
+        let error = "`after` and `search` are parts of names, which have no zero byte".to_owned();
+        return Err(ApiError(StatusCode::BAD_REQUEST, error));
+    }
+    let lowercase = search.to_ascii_lowercase();
+    let matches = |name: &str| *name > *after && name.to_ascii_lowercase().contains(&lowercase);
+
+    let mut in_file = ports.tenants.list();
+    in_file.retain(|it| matches(&it.name) && !ports.plans.is_loaded(&it.name));
     let problems = count_problems(&ports.handlers.list());
-    let tenants =
-        page.into_iter().map(|tenant| describe_tenant(ports, tenant, &problems)).collect();
+    let in_file = in_file.into_iter().map(|tenant| describe_tenant(ports, tenant, &problems));
+    let limit = page_size(limit);
+    let mut all =
+        Vec::from_iter(in_file.filter(|it| !attention || needs_attention(it)).take(limit + 1));
+
+    let signups = match &caller.tenant {
+        Some(own) if matches(own) && !attention => Vec::from_iter(ports.plans.find(own).await?),
+        Some(_) => Vec::new(),
+        None => {
+            let (after, needs_attention) = (after.clone(), attention);
+            ports
+                .plans
+                .list(SignupQuery { after, search, needs_attention, limit: limit + 1 })
+                .await?
+        }
+    };
+    all.extend(signups.into_iter().map(|signup| describe_signup(ports, signup)));
+    all.sort_by(|a, b| a.name.cmp(&b.name));
+
+    let (tenants, next) = paginate(all.into_iter(), Some(limit), |tenant| &tenant.name);
     Ok(json_response(StatusCode::OK, TenantList { tenants, next }))
+}
+
+fn needs_attention(tenant: &Tenant) -> bool {
+    tenant.problems > 0 || tenant.waits_for.is_some() || tenant.state != SignupState::Active.label()
 }
 
 /// Returns a tenant
@@ -59,29 +99,37 @@ pub(crate) async fn list_tenants(caller: Caller, query: ParsedQuery<TenantsQuery
     responses((status = OK, description = "The tenant", body = Tenant), Problem))]
 pub(crate) async fn get_tenant(caller: Caller, Path(name): Path<String>) -> ApiResult {
     let ports = caller.ports(Role::Read)?;
-    let mut all = ports.tenants.list().into_iter();
-    let Some(tenant) = all.find(|tenant| tenant.name == name) else {
+    if caller.may_see(&name)
+        && let Some(signup) = ports.plans.find(&name).await?
+    {
+        return Ok(json_response(StatusCode::OK, describe_signup(ports, signup)));
+    }
+
+    let (Some(tenant), false) = (ports.tenants.get(&name), ports.plans.is_loaded(&name)) else {
         return Err(ApiError(StatusCode::NOT_FOUND, format!("unknown tenant {name:?}")));
     };
-    let problems = count_problems(&ports.handlers.list());
+    let problems = count_problems(&ports.handlers.list_of(&name));
     Ok(json_response(StatusCode::OK, describe_tenant(ports, tenant, &problems)))
 }
 
 /// Lists handlers with their limits, grants and usage
+///
+/// Without `tenant`, it omits the tenants on plans that this host hasn't loaded.
 #[utoipa::path(get, path = "/v1/handlers", params(HandlersQuery),
     responses((status = OK, description = "One page", body = HandlerList), Problem))]
 pub(crate) async fn list_handlers(caller: Caller, query: ParsedQuery<HandlersQuery>) -> ApiResult {
     let ports = caller.ports(Role::Read)?;
     let Query(query) = query?;
-    let matches = |handler: &HandlerStatus| {
-        let is_in_tenant =
-            query.tenant.as_deref().is_none_or(|tenant| tenant == tenant_of(&handler.name));
-        is_in_tenant && handler.name > query.after
+    let (all, tenants) = match &query.tenant {
+        Some(tenant) => {
+            caller.wake(tenant).await?;
+            (ports.handlers.list_of(tenant), Vec::from_iter(ports.tenants.get(tenant)))
+        }
+        None => (ports.handlers.list(), ports.tenants.list()),
     };
 
-    let remaining = ports.handlers.list().into_iter().filter(matches);
+    let remaining = all.into_iter().filter(|handler| handler.name > query.after);
     let (page, next) = paginate(remaining, query.limit, |handler| &handler.name);
-    let tenants = ports.tenants.list();
     let usages = usage_by_handler(&tenants);
     let handlers =
         page.into_iter().map(|status| describe_handler(ports, status, &usages)).collect();
@@ -92,12 +140,13 @@ pub(crate) async fn list_handlers(caller: Caller, query: ParsedQuery<HandlersQue
 #[utoipa::path(get, path = "/v1/handlers/{tenant}/{handler}",
     responses((status = OK, description = "The handler", body = HandlerDetails), Problem))]
 pub(crate) async fn get_handler(caller: Caller, Path(path): Path<(String, String)>) -> ApiResult {
-    let (ports, name) = caller.handler(Role::Read, &path)?;
-    let Some(handler) = ports.handlers.list().into_iter().find(|status| status.name == name) else {
+    let (ports, name) = caller.handler(Role::Read, &path).await?;
+    let Some(handler) = ports.handlers.list_of(&path.0).into_iter().find(|it| it.name == name)
+    else {
         return Err(ApiError(StatusCode::NOT_FOUND, format!("a reload has removed {name}")));
     };
 
-    let tenants = ports.tenants.list();
+    let tenants = Vec::from_iter(ports.tenants.get(&path.0));
     let usages = usage_by_handler(&tenants);
     Ok(json_response(StatusCode::OK, describe_handler(ports, handler, &usages)))
 }
@@ -136,7 +185,13 @@ fn describe_tenant(
     problems: &BTreeMap<String, usize>,
 ) -> Tenant {
     let limits = ports.limits.tenant(&tenant.name).map(|effective| effective.limits);
+    let is_suspended = ports.tenant_lifecycle.is_suspended(&tenant.name);
+    let state = if is_suspended { SignupState::Suspended } else { SignupState::Active };
     Tenant {
+        plan: None,
+        state: state.label().to_owned(),
+        backlog: None,
+        is_paused: false,
         handlers: tenant.handlers.len(),
         problems: problems.get(&tenant.name).copied().unwrap_or_default(),
         limits: limits.map(by_name).unwrap_or_default(),
@@ -147,6 +202,28 @@ fn describe_tenant(
         waits_for: tenant.workers.waits_for.map(|shortage| shortage.label().to_owned()),
         usage: tenant.usage.into(),
         name: tenant.name,
+    }
+}
+
+/// Doesn't wake the tenant.
+pub(super) fn describe_signup(ports: &AdminPorts, signup: Signup) -> Tenant {
+    let awake = ports.limits.tenant(&signup.name).and_then(|_| ports.tenants.get(&signup.name));
+    let awake = awake.map(|status| {
+        describe_tenant(ports, status, &count_problems(&ports.handlers.list_of(&signup.name)))
+    });
+    let (handlers, limits) =
+        ports.plans.limits(&signup.plan).map(|it| (it.handlers, it.limits)).unzip();
+    let limits = by_name(limits.unwrap_or_default());
+    Tenant {
+        name: signup.name,
+        plan: Some(signup.plan),
+        state: signup.state.label().to_owned(),
+        backlog: Some(signup.backlog),
+        is_paused: !signup.pauses.is_empty(),
+        handlers: handlers.unwrap_or_default(),
+        weight: limits.get("weight").and_then(|it| it.parse().ok()).unwrap_or_default(),
+        limits,
+        ..awake.unwrap_or_default()
     }
 }
 

@@ -42,9 +42,10 @@ pub(crate) async fn publish_test_message(
     body: JsonBody,
 ) -> ApiResult {
     let ports = caller.ports(Role::Deploy)?;
+    let is_known = caller.has_subscription(&subscription).await?;
     let max_bytes = if caller.is_operator() {
         MAX_LARGE_BYTES
-    } else if ports.subscriptions.list().iter().any(|status| status.name == subscription) {
+    } else if is_known {
         MAX_TENANT_BYTES
     } else {
         return Err(TestMessageError::Unknown(subscription).into());

@@ -26,6 +26,8 @@ pub(crate) struct TimelineQuery {
     #[serde(default)]
     #[param(pattern = "^[^,]*(,[^,]*){0,99}$")]
     subscriptions: String,
+    /// Only this tenant, also in the total.
+    tenant: Option<String>,
 }
 
 /// Returns the last hour of all hosts, minute by minute
@@ -35,8 +37,9 @@ pub(crate) async fn read_timeline(
     caller: Caller,
     query: Result<Query<TimelineQuery>, QueryRejection>,
 ) -> ApiResult {
+    let Query(TimelineQuery { subscriptions, tenant }) = query?;
+    let caller = caller.narrow(tenant.as_deref()).await?;
     let ports = caller.ports(Role::Read)?;
-    let Query(TimelineQuery { subscriptions }) = query?;
 
     let count = subscriptions.split(',').count();
     if count > MAX_SERIES {

@@ -3,12 +3,16 @@
 use std::num::NonZeroU32;
 use std::time::SystemTime;
 
-use axum::extract::Path;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use pumphouse_contract::Timestamp;
+use pumphouse_contract::names::{MAX_NAME_BYTES, is_name};
+use pumphouse_store::signups::SignupState;
+use pumphouse_store::tenants::Suspension;
 use pumphouse_store::tokens::{self, Role, Token};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
 use crate::access::TOKEN_PREFIX;
 use crate::access::caller::Caller;
@@ -16,9 +20,7 @@ use crate::http::body::JsonBody;
 use crate::http::response::{ApiError, ApiResult, json_response};
 use crate::json::Problem;
 use crate::json::strict::whole_number;
-use crate::ports::TenantSuspended;
-
-const MAX_NAME_BYTES: usize = 64;
+use crate::ports::{RemovalError, TenantSuspended};
 
 /// A request for a new token.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
@@ -61,11 +63,26 @@ pub struct TokenList {
     pub tokens: Vec<JsonToken>,
 }
 
-/// Lists the tokens of all tenants, without their secrets
-#[utoipa::path(get, path = "/v1/tokens",
-    responses((status = OK, description = "All tokens", body = TokenList), Problem))]
-pub(crate) async fn list_tokens(caller: Caller) -> ApiResult {
-    let tokens = caller.operator_ports()?.tokens.list().await?;
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct TokensQuery {
+    /// Only this tenant's.
+    tenant: Option<String>,
+}
+
+/// Lists the tenants' tokens, without their secrets
+#[utoipa::path(get, path = "/v1/tokens", params(TokensQuery),
+    responses((status = OK, description = "The tokens", body = TokenList), Problem))]
+pub(crate) async fn list_tokens(
+    caller: Caller,
+    query: Result<Query<TokensQuery>, QueryRejection>,
+) -> ApiResult {
+    let store = &caller.operator_ports()?.tokens;
+    let tokens = match query?.0.tenant {
+        Some(tenant) if is_name(&tenant) => store.list_of(tenant).await?,
+        Some(_) => Vec::new(),
+        None => store.list().await?,
+    };
     let tokens = tokens.into_iter().map(JsonToken::from).collect();
     Ok(json_response(StatusCode::OK, TokenList { tokens }))
 }
@@ -81,12 +98,18 @@ pub(crate) async fn create_token(
 ) -> ApiResult {
     let ports = caller.operator_ports()?;
     let TokenRequest { role, expires_in_seconds } = body.read().await?;
-    if ports.limits.tenant(&tenant).is_none() {
-        let error = format!("unknown tenant {tenant:?}; `pumphouse tenants` lists them");
-        return Err(ApiError(StatusCode::NOT_FOUND, error));
-    }
-    if ports.tenant_lifecycle.is_suspended(&tenant) {
-        return Err(ApiError(StatusCode::CONFLICT, TenantSuspended(&tenant).to_string()));
+    let suspension = match ports.plans.find(&tenant).await?.map(|signup| signup.state) {
+        Some(SignupState::Active) => None,
+        Some(SignupState::Suspended) => Some(Suspension::ByOperator),
+        Some(SignupState::Erasing) => return Err(RemovalError::Erasing.into()),
+        None if ports.limits.tenant(&tenant).is_none() => {
+            let error = format!("unknown tenant {tenant:?}; `pumphouse tenants` lists them");
+            return Err(ApiError(StatusCode::NOT_FOUND, error));
+        }
+        None => ports.tenant_lifecycle.is_suspended(&tenant).then_some(Suspension::Removed),
+    };
+    if let Some(why) = suspension {
+        return Err(ApiError(StatusCode::CONFLICT, TenantSuspended(&tenant, why).to_string()));
     }
     if !is_name(&name) {
         let error = format!(
@@ -135,11 +158,6 @@ pub(crate) async fn revoke_token(
 
     tracing::info!(target: "pumphouse::audit", caller = caller.description, token, "token revoked");
     Ok(StatusCode::NO_CONTENT)
-}
-
-fn is_name(name: &str) -> bool {
-    (1..=MAX_NAME_BYTES).contains(&name.len())
-        && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_'))
 }
 
 fn now() -> Timestamp {

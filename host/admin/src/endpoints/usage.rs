@@ -74,6 +74,7 @@ pub(crate) async fn read_usage(
 
     // A misspelled name must not look like an empty bill. A removed tenant may still have usage.
     if let Some(name) = tenant.filter(|it| tenants.is_empty() && ports.limits.tenant(it).is_none())
+        && ports.plans.find(&name).await?.is_none()
     {
         return unknown(&name);
     }

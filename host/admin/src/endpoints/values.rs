@@ -127,7 +127,7 @@ pub(crate) async fn unset_secret(caller: Caller, path: ValuePath) -> ApiResult<S
 }
 
 async fn list(caller: &Caller, kind: ValueKind, Path(path): HandlerPath) -> ApiResult {
-    let (ports, handler) = caller.handler(Role::Read, &path)?;
+    let (ports, handler) = caller.handler(Role::Read, &path).await?;
     let values = ports.values.list(&handler, kind).await?;
     Ok(json_response(StatusCode::OK, ValueList { values }))
 }
@@ -140,7 +140,7 @@ async fn read_change(
     Path((tenant, handler, name)): ValuePath,
     body: Option<JsonBody>,
 ) -> ApiResult<ValueChange> {
-    let (_, handler) = caller.handler(Role::Deploy, &(tenant, handler))?;
+    let (_, handler) = caller.handler(Role::Deploy, &(tenant, handler)).await?;
     let value = match body {
         Some(body) => Some(body.read::<ValueRequest>().await.map_err(hide_value)?.value),
         None => None,

@@ -85,7 +85,7 @@ pub struct RollbackRequest {
 #[utoipa::path(get, path = "/v1/handlers/{tenant}/{handler}/versions",
     responses((status = OK, description = "The history", body = History), Problem))]
 pub(crate) async fn get_history(caller: Caller, Path(path): Path<(String, String)>) -> ApiResult {
-    let (ports, handler) = caller.handler(Role::Read, &path)?;
+    let (ports, handler) = caller.handler(Role::Read, &path).await?;
     Ok(json_response(StatusCode::OK, ports.deployments.history(&handler).await?))
 }
 
@@ -103,7 +103,7 @@ pub(crate) async fn deploy(
     query: Result<Query<DeployQuery>, QueryRejection>,
     body: Body,
 ) -> ApiResult {
-    let (ports, handler) = caller.handler(Role::Deploy, &path)?;
+    let (ports, handler) = caller.handler(Role::Deploy, &path).await?;
     let Query(query) = query?;
     let canary = query.canary_plan()?;
     let upload = Upload::new(query.digest, query.commit, body);
@@ -127,7 +127,7 @@ pub(crate) async fn roll_back(
     Extension(connection): Extension<Arc<StageTracker>>,
     body: JsonBody,
 ) -> ApiResult {
-    let (ports, handler) = caller.handler(Role::Deploy, &path)?;
+    let (ports, handler) = caller.handler(Role::Deploy, &path).await?;
     let RollbackRequest { version, expected_number, force } = body.read().await?;
 
     connection.begin_deployment();
@@ -142,7 +142,7 @@ pub(crate) async fn roll_back(
 #[utoipa::path(get, path = "/v1/handlers/{tenant}/{handler}/rollout",
     responses((status = OK, description = "The rollout", body = Rollout), Problem))]
 pub(crate) async fn get_rollout(caller: Caller, Path(path): Path<(String, String)>) -> ApiResult {
-    let (ports, handler) = caller.handler(Role::Read, &path)?;
+    let (ports, handler) = caller.handler(Role::Read, &path).await?;
     let desired = ports.deployments.history(&handler).await?.desired;
 
     let reports = ports.hosts.reports(false).await;

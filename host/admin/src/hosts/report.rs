@@ -41,6 +41,12 @@ pub struct HostReport {
     /// The tenants in its configuration. `None` in a joining host's report, and in a tenant's view.
     #[serde(skip_serializing_if = "is_default")]
     pub tenants: Option<BTreeSet<String>>,
+    /// The plans in its configuration.
+    #[serde(skip_serializing_if = "is_default")]
+    pub plans: BTreeSet<String>,
+    /// The tenants on plans that it has loaded.
+    #[serde(skip_serializing_if = "is_default")]
+    pub awake_tenants: BTreeSet<String>,
     /// By name.
     pub subscriptions: BTreeMap<String, SubscriptionReport>,
     /// By full name.
@@ -135,16 +141,21 @@ pub struct HandlerReport {
 
 impl HostReport {
     /// Describes this host from what these traits report. The caller then sets the remaining public
-    /// fields, such as `tenants`.
+    /// fields, such as `tenants`. If `only` names a tenant, the report omits the others.
     pub fn new(
         name: &str,
         version: &str,
         configuration_digest: &str,
         subscriptions: &dyn Subscriptions,
-        handlers: &dyn Handlers,
-        tenants: &dyn Tenants,
+        sandbox: &(impl Handlers + Tenants),
+        only: Option<&str>,
     ) -> Self {
-        let statuses = subscriptions.list();
+        let (statuses, handlers, tenants) = match only {
+            Some(it) => {
+                (subscriptions.list_of(it), sandbox.list_of(it), Vec::from_iter(sandbox.get(it)))
+            }
+            None => (subscriptions.list(), Handlers::list(sandbox), Tenants::list(sandbox)),
+        };
         let mut last_errors = last_error::by_handler(&statuses);
         // All subscriptions of a handler report the same failed requests, so keep one list for each
         // handler.
@@ -156,7 +167,7 @@ impl HostReport {
             })
             .collect();
 
-        let handlers = handlers.list().into_iter().map(|status| {
+        let handlers = handlers.into_iter().map(|status| {
             let digest = short_digest(&status.digest).to_owned();
             let last_error = last_errors.remove(&status.name);
             let failed_requests = requests.remove(&status.name).unwrap_or_default();
@@ -180,15 +191,19 @@ impl HostReport {
             is_configuration_rejected: subscriptions.rejected_configuration().is_some(),
             is_joining: false,
             tenants: None,
+            plans: BTreeSet::new(),
+            awake_tenants: BTreeSet::new(),
             subscriptions: reports.collect(),
             handlers: handlers.collect(),
-            workers: WorkerReport::new(tenants),
+            workers: WorkerReport::new(tenants, &sandbox.isolation()),
         }
     }
 
     /// Removes what concerns other tenants, or only the operator.
     pub(crate) fn for_tenant(mut self, tenant: &str) -> Self {
         self.tenants = None;
+        self.plans.clear();
+        self.awake_tenants.clear();
         self.workers.retain_tenant(tenant);
         self.subscriptions.retain(|_, report| tenant_of(&report.handler) == tenant);
         self.handlers.retain(|name, _| tenant_of(name) == tenant);

@@ -24,6 +24,11 @@ pub trait Hosts: Send + Sync {
     /// The current reports of all hosts. With `is_local`, returns only this host's, without asking
     /// the store.
     fn reports(&self, is_local: bool) -> BoxFuture<'_, Reports>;
+
+    /// Like [`Self::reports`], but may omit the other tenants, which saves time.
+    fn reports_about<'a>(&'a self, _tenant: &'a str, is_local: bool) -> BoxFuture<'a, Reports> {
+        self.reports(is_local)
+    }
 }
 
 /// The reports of this host and the others.
@@ -103,13 +108,28 @@ impl Reports {
         }
     }
 
-    /// The name of a living host that has this tenant in its configuration. A host with an older
-    /// version of Pumphouse doesn't report its tenants, so it counts as having every tenant.
+    /// The name of a living host that has this tenant in its configuration, or has it awake. A
+    /// joining host doesn't report its tenants, so it counts as having every tenant.
     #[must_use]
     pub fn host_with_tenant(&self, tenant: &str) -> Option<&str> {
-        let has_tenant =
-            |it: &&HostReport| it.tenants.as_ref().is_none_or(|all| all.contains(tenant));
+        let has_tenant = |it: &&HostReport| {
+            it.awake_tenants.contains(tenant)
+                || it.tenants.as_ref().is_none_or(|all| all.contains(tenant))
+        };
         self.living().into_iter().find(has_tenant).map(|report| report.name.as_str())
+    }
+
+    /// Whether a living host is known to have this tenant in its configuration.
+    #[must_use]
+    pub fn has_tenant_in_file(&self, tenant: &str) -> bool {
+        self.living().iter().flat_map(|it| &it.tenants).any(|all| all.contains(tenant))
+    }
+
+    /// The name of another living host whose configuration lacks this plan.
+    #[must_use]
+    pub fn host_without_plan(&self, plan: &str) -> Option<&str> {
+        let mut others = self.living().into_iter().skip(1);
+        others.find(|it| !it.plans.contains(plan)).map(|report| report.name.as_str())
     }
 
     /// Whether a living host has this handler in its configuration.

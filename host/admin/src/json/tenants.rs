@@ -22,6 +22,14 @@ pub struct HandlerList {
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct Tenant {
     pub name: String,
+    /// Null for a tenant in the configuration file.
+    pub plan: Option<String>,
+    /// `active`, `suspended` or `erasing`.
+    pub state: String,
+    /// The messages that wait for a tenant on a plan, including those in progress.
+    pub backlog: Option<u64>,
+    /// Whether one of the subscriptions of a tenant on a plan is paused.
+    pub is_paused: bool,
     pub handlers: usize,
     /// Handlers whose file on disk isn't the version in use.
     pub problems: usize,

@@ -3,7 +3,7 @@
 //! missing parts of the confinement.
 
 use pumphouse_contract::isolation::{Isolation, IsolationStatus, Shortage};
-use pumphouse_contract::ports::{TenantStatus, Tenants};
+use pumphouse_contract::ports::TenantStatus;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -51,11 +51,10 @@ pub struct TenantShortage {
 
 impl WorkerReport {
     /// Describes this host.
-    pub(crate) fn new(tenants: &dyn Tenants) -> Self {
-        let all = tenants.list();
+    pub(crate) fn new(all: Vec<TenantStatus>, isolation: &IsolationStatus) -> Self {
         let shortages = all.iter().filter_map(TenantShortage::current).collect();
         let failures = all.into_iter().filter_map(FailedWorker::last).collect();
-        Self { warnings: warnings(&tenants.isolation()), failures, shortages }
+        Self { warnings: warnings(isolation), failures, shortages }
     }
 
     pub(crate) fn retain_tenant(&mut self, tenant: &str) {

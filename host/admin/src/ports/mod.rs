@@ -1,6 +1,7 @@
 //! What the admin interface needs from a running host. A *port* is a trait that the host implements.
 
 mod deployments;
+mod plans;
 mod removal;
 mod test_messages;
 mod timeline;
@@ -21,6 +22,7 @@ use tokio::sync::watch;
 pub use self::deployments::{
     Author, DeploymentError, DeploymentResult, Deployments, RollbackResult,
 };
+pub use self::plans::{AwakeGuard, PlanTenants, SignupResult};
 pub use self::removal::{RemovalError, RemovalResult, TenantLifecycle, TenantSuspended};
 pub use self::test_messages::{Published, TestMessageError, TestMessages};
 pub use self::timeline::{DeploymentMark, TimelineChart, TimelinePort, TimelineSeries};
@@ -54,7 +56,9 @@ pub struct AdminPorts {
     pub tenants: Arc<dyn Tenants>,
     /// What the tenants have used on all hosts.
     pub usage: Arc<dyn DailyUsage>,
-    /// Resets, restores and erases tenants.
+    /// The tenants on plans.
+    pub plans: Arc<dyn PlanTenants>,
+    /// Resets, restores and erases the tenants in files.
     pub tenant_lifecycle: Arc<dyn TenantLifecycle>,
     /// The current limits and grants of tenants and handlers.
     pub limits: Arc<dyn EffectiveLimits>,

@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 /// What the subscriptions have done recently, for the admin API.
 pub trait TimelinePort: Send + Sync {
     /// The last measured number of messages in each subscription's source. Asks no broker.
-    fn last_depths(&self) -> BTreeMap<String, u64>;
+    fn last_depths(&self, tenant: Option<&str>) -> BTreeMap<String, u64>;
 
     /// The last hour of each of `subscriptions`. The total covers `tenant`, or all tenants if it is
     /// `None`.

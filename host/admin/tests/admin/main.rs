@@ -14,10 +14,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use pumphouse_admin::{
-    AdminPorts, Author, DeploymentResult, Deployments, HostReport, Hosts, Metrics, Published,
-    Readiness, RemovalResult, Reports, RollbackResult, TenantLifecycle, TestMessageError,
-    TestMessages, TimelineChart, TimelinePort, Upload, ValueChange, ValueInfo, ValueKind,
-    ValueResult, ValuesPort, serve,
+    AdminPorts, Author, AwakeGuard, DeploymentResult, Deployments, HostReport, Hosts, Metrics,
+    PlanTenants, Published, Readiness, RemovalResult, Reports, RollbackResult, SignupResult,
+    TenantLifecycle, TestMessageError, TestMessages, TimelineChart, TimelinePort, Upload,
+    ValueChange, ValueInfo, ValueKind, ValueResult, ValuesPort, serve,
 };
 use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::canary::CanaryPlan;
@@ -34,6 +34,7 @@ use pumphouse_store::dead_letters::{
     DeadLetter, DeadLetters, Filter, JobRequest, JobStatus, Owner, Page, Summary,
 };
 use pumphouse_store::logs::{Logs, StoredLine};
+use pumphouse_store::signups::{Signup, SignupChange, SignupQuery};
 use pumphouse_store::tokens::{Token, Tokens};
 use pumphouse_store::usage::{DailyUsage, UsageBatch, UsageQuery};
 use pumphouse_store::versions::{History, HistoryEntry};
@@ -63,7 +64,7 @@ struct FakeHost {
 
 impl FakeHost {
     fn report(&self, name: &str, configuration_digest: &str) -> HostReport {
-        let mut report = HostReport::new(name, "1.2.3", configuration_digest, self, self, self);
+        let mut report = HostReport::new(name, "1.2.3", configuration_digest, self, self, None);
         if let Some(orders) = report.subscriptions.get_mut("orders") {
             orders.messages_per_second = 0.1;
         }
@@ -105,7 +106,7 @@ impl Subscriptions for FakeHost {
 
 /// `chart` is a stub. The end-to-end tests cover it.
 impl TimelinePort for FakeHost {
-    fn last_depths(&self) -> BTreeMap<String, u64> {
+    fn last_depths(&self, _: Option<&str>) -> BTreeMap<String, u64> {
         [("orders".to_owned(), 9)].into()
     }
 
@@ -225,7 +226,7 @@ impl Tenants for FakeHost {
 }
 
 impl EffectiveLimits for FakeHost {
-    fn concurrency(&self) -> BTreeMap<String, EffectiveConcurrency> {
+    fn concurrency(&self, _: Option<&str>) -> BTreeMap<String, EffectiveConcurrency> {
         let limited_by = Some("host.max_instances".to_owned());
         [("orders".to_owned(), EffectiveConcurrency { max_messages: 8, limited_by })].into()
     }
@@ -246,10 +247,22 @@ impl EffectiveLimits for FakeHost {
     }
 }
 
-/// `list` returns the test's token once, if there is one. After that it never returns, like a store
+/// `find` returns the test's token once, if there is one. After that it never returns, like a store
 /// that doesn't answer.
 impl Tokens for FakeHost {
     fn list(&self) -> StoreResult<'_, Vec<Token>> {
+        Box::pin(pending())
+    }
+
+    fn list_of(&self, _: String) -> StoreResult<'_, Vec<Token>> {
+        Box::pin(pending())
+    }
+
+    fn tenants_without_plan(&self) -> StoreResult<'_, Vec<String>> {
+        Box::pin(pending())
+    }
+
+    fn find(&self, _: Vec<Vec<u8>>) -> StoreResult<'_, Vec<Token>> {
         let Some(token) = self.token.lock().unwrap().take() else { return Box::pin(pending()) };
         Box::pin(async { Ok(vec![token]) })
     }
@@ -318,6 +331,45 @@ impl TenantLifecycle for FakeHost {
     }
 
     fn erase<'a>(&'a self, _: &'a str, _: &'a str) -> RemovalResult<'a> {
+        Box::pin(pending())
+    }
+}
+
+/// A host without plans. The end-to-end tests cover them.
+impl PlanTenants for FakeHost {
+    fn wake<'a>(&'a self, _: &'a str, _: Actor) -> StoreResult<'a, Option<AwakeGuard>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    fn find<'a>(&'a self, _: &'a str) -> StoreResult<'a, Option<Signup>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    fn list(&self, _: SignupQuery) -> StoreResult<'_, Vec<Signup>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    fn is_loaded(&self, _: &str) -> bool {
+        false
+    }
+
+    fn limits(&self, _: &str) -> Option<EffectiveTenant> {
+        None
+    }
+
+    fn sign_up<'a>(&'a self, _: &'a str, _: &'a str) -> SignupResult<'a, (Signup, bool)> {
+        Box::pin(pending())
+    }
+
+    fn change<'a>(&'a self, _: &'a str, _: SignupChange) -> SignupResult<'a, Signup> {
+        Box::pin(pending())
+    }
+
+    fn set_paused<'a>(&'a self, _: &'a str, _: bool, _: Actor) -> StoreResult<'a, bool> {
+        Box::pin(pending())
+    }
+
+    fn erase(&self, _: Signup) -> SignupResult<'_, ()> {
         Box::pin(pending())
     }
 }
@@ -393,6 +445,7 @@ impl Admin {
             handlers: host.clone(),
             tenants: host.clone(),
             tenant_lifecycle: host.clone(),
+            plans: host.clone(),
             usage: host.clone(),
             limits: host.clone(),
             values: host.clone(),

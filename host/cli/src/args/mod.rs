@@ -86,7 +86,7 @@ pub(crate) enum Command {
     Pause(Pause),
     /// Receive the messages of a paused subscription again
     Resume(Pause),
-    /// Show what tenants use, or reset, restore or erase one
+    /// Show what tenants use, or add, suspend, reset, restore or erase one
     Tenants(Tenants),
     /// Create, list and revoke the tokens of tenants
     Tokens(tokens::Tokens),
@@ -227,6 +227,9 @@ pub(crate) struct Status {
     /// Show each subscription's last hour, with its deployments
     #[arg(long, conflicts_with = "ready")]
     pub(crate) last_hour: bool,
+    /// Show only this tenant, even if it is on a plan and no host has loaded it
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["ready", "last_hour"])]
+    pub(crate) tenant: Option<String>,
     /// Show or check only this subscription and its handlers
     #[arg(long, value_name = "NAME")]
     pub(crate) subscription: Option<String>,
@@ -256,13 +259,29 @@ pub(crate) struct Tenants {
     /// Show the handlers of this tenant
     #[arg(long, value_name = "NAME")]
     pub(crate) tenant: Option<String>,
-    /// Print JSON
+    /// Show only the tenants whose names contain this text
+    #[arg(long, value_name = "TEXT", conflicts_with = "tenant")]
+    pub(crate) search: Option<String>,
+    /// Print JSON, with all tenants
     #[arg(long)]
     pub(crate) json: bool,
 }
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TenantCommand {
+    /// Add a tenant on a plan, or move it to another plan
+    Add {
+        /// The tenant's name: at most 64 letters, digits, `-` and `_`
+        tenant: String,
+        /// A plan in the host's configuration
+        #[arg(long, value_name = "NAME")]
+        plan: String,
+    },
+    /// Stop the handlers and tokens of a tenant on a plan; its messages wait
+    Suspend {
+        /// The tenant's name
+        tenant: String,
+    },
     /// Show what each tenant has used in this month or another period, on all hosts
     Usage(TenantUsage),
     /// End a tenant's workers and delete its compiled code, on all hosts
@@ -274,17 +293,18 @@ pub(crate) enum TenantCommand {
         /// The tenant's name
         tenant: String,
     },
-    /// Give a suspended tenant the versions, settings and secrets that it had before its removal
+    /// End a tenant's suspension
     ///
-    /// First add the tenant to the configuration again. If another team gets the name, use erase.
+    /// If you have removed the tenant from the configuration, first add it there again. It then gets
+    /// its versions, settings and secrets back. If another team gets the name, use erase.
     Restore {
         /// The tenant's name
         tenant: String,
     },
-    /// Permanently erase a removed tenant's versions, settings, secrets, usage, logs and dead letters
+    /// Permanently erase a tenant's versions, settings, secrets, usage, logs and dead letters
     ///
-    /// First remove the tenant from the configuration of every host. This deletes the dead letters
-    /// that the store keeps for it. Messages in a broker's queues stay.
+    /// A tenant on a plan is removed too, with the messages that wait for it. Any other tenant must
+    /// first be removed from the configuration of every host.
     Erase {
         /// The tenant's name
         tenant: String,

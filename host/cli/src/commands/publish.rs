@@ -147,7 +147,7 @@ impl Publisher {
     fn new(subscription: &str, options: &HostOptions) -> Result<Self> {
         let through_host = || {
             // Check the name here, because it becomes a part of the URL's path.
-            let is_name = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
+            let is_name = |c: char| c.is_ascii_alphanumeric() || "-_@".contains(c);
             if !subscription.chars().all(is_name) {
                 bail!("no subscription {subscription:?}; `pumphouse status` lists them");
             }
@@ -159,7 +159,8 @@ impl Publisher {
         };
         // A token may be a tenant's, and a tenant must not bypass the host's checks by publishing
         // directly to the broker.
-        if target::has_url(options) || target::has_token() {
+        // Only the host can reach the backlog of a tenant on a plan.
+        if target::has_url(options) || target::has_token() || subscription.contains('@') {
             return through_host();
         }
 

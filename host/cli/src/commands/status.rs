@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Result, anyhow};
 use pumphouse_admin::{AttentionItem, AttentionLevel, Handler, Readiness, Status, Subscription};
+use pumphouse_contract::names::split_tenant_subscription;
 use pumphouse_contract::names::{short_digest, tenant_of};
 use pumphouse_contract::routing::is_all_handlers;
 use pumphouse_telemetry::Escaped;
@@ -17,7 +18,7 @@ use crate::exit::{Exit, print};
 use crate::output::render::{count, escape};
 use crate::output::table::Column::{Left, Right};
 use crate::output::table::{Column, table};
-use crate::remote::client::Client;
+use crate::remote::client::{Client, encode};
 use crate::remote::hosts::{self, LIMITS_NOTE};
 
 /// The value of `NotReady::condition` for a handler.
@@ -40,23 +41,30 @@ pub(crate) fn status(arguments: &args::Status) -> Result<Exit> {
         Some(name) => only_subscription(status, name),
         None => Ok(status),
     };
+    let in_name = arguments.subscription.as_deref().and_then(split_tenant_subscription);
+    let tenant = arguments.tenant.as_deref().or(in_name.map(|(_, tenant)| tenant));
+    let of_tenant = tenant.map(|name| format!("&tenant={}", encode(name))).unwrap_or_default();
+
+    let local_status = |client: &Client| {
+        client.local_status_with(arguments.subscription.as_deref().unwrap_or_default())
+    };
 
     if arguments.ready {
         // Health checks expect 1 for every failure, also for an invalid configuration.
         let client = client.map_err(|error| anyhow!("not ready: {error:#}"))?;
-        let status = select(client.local_status()?)?;
+        let status = select(local_status(&client)?)?;
         let not_ready = not_ready(client.readiness()?.status, status);
         return Ok(show_readiness(&not_ready, arguments.json));
     }
 
     let client = client?;
     if arguments.last_hour {
-        let status = select(client.local_status()?)?;
+        let status = select(local_status(&client)?)?;
         let names = status.subscriptions.into_iter().map(|it| it.name);
         return timeline::show(&client, &Vec::from_iter(names), arguments.json);
     }
 
-    let status = select(client.get("/status?waiting=true&attention=true")?)?;
+    let status = select(client.get(&format!("/status?waiting=true&attention=true{of_tenant}"))?)?;
     if !arguments.json {
         show(&status);
         return Ok(Exit::Done);

@@ -1,8 +1,10 @@
 //! `pumphouse tenants`: shows the usage of a running host's tenants, or of one tenant's handlers.
-//! Also resets, restores or erases a tenant.
+//! Also adds, suspends, resets, restores or erases a tenant.
+
+use std::collections::BTreeSet;
 
 use anyhow::Result;
-use pumphouse_admin::{HandlerDetails, HandlerList, Tenant, TenantList, UsageJson};
+use pumphouse_admin::{HandlerDetails, HandlerList, SignupRequest, Tenant, TenantList, UsageJson};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use ureq::http::Method;
@@ -17,6 +19,8 @@ use crate::remote::hosts::{LIMITS_NOTE, is_shared};
 
 /// Number of entries per request.
 const PAGE: usize = 1_000;
+/// The most tenants in a table.
+const MAX_ROWS: usize = 100;
 
 pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
     let client = Client::find(&arguments.host)?;
@@ -29,6 +33,15 @@ pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
                 &client,
                 &TenantUsage { tenant, json: own.json || arguments.json, ..*own },
             )?;
+        }
+        Some(TenantCommand::Add { tenant, plan }) => {
+            let request = SignupRequest { plan: plan.clone() };
+            client.put(&format!("/v1/tenants/{}", encode(tenant)), &request)?;
+            print(format!("{tenant} is on the plan {plan}"));
+        }
+        Some(TenantCommand::Suspend { tenant }) => {
+            client.send(Method::POST, &format!("/v1/tenants/{}/suspend", encode(tenant)))?;
+            print(format!("{tenant} is suspended; `pumphouse tenants restore {tenant}` ends that"));
         }
         Some(TenantCommand::Reset { tenant }) => reset(&client, tenant)?,
         Some(TenantCommand::Restore { tenant }) => {
@@ -58,13 +71,22 @@ fn reset(client: &Client, tenant: &str) -> Result<()> {
 }
 
 fn show_usage(client: &Client, arguments: &Tenants) -> Result<Exit> {
+    let mut has_more = false;
     let (heading, rows, json) = if let Some(tenant) = &arguments.tenant {
         let path = format!("/v1/handlers?limit={PAGE}&tenant={}", encode(tenant));
         let all = read_pages(client, &path, |page: HandlerList| (page.handlers, page.next))?;
         ("HANDLER", Vec::from_iter(all.iter().map(handler_row)), json!({ "handlers": all }))
     } else {
-        let path = format!("/v1/tenants?limit={PAGE}");
-        let all = read_pages(client, &path, |page: TenantList| (page.tenants, page.next))?;
+        let path =
+            format!("/v1/tenants?search={}", encode(arguments.search.as_deref().unwrap_or("")));
+        let all = if arguments.json {
+            let path = format!("{path}&limit={PAGE}");
+            read_pages(client, &path, |page: TenantList| (page.tenants, page.next))?
+        } else {
+            let tenants;
+            (tenants, has_more) = read_first_tenants(client, &path)?;
+            tenants
+        };
         ("TENANT", Vec::from_iter(all.iter().map(tenant_row)), json!({ "tenants": all }))
     };
     if arguments.json {
@@ -82,6 +104,9 @@ fn show_usage(client: &Client, arguments: &Tenants) -> Result<Exit> {
         Column::Left("NOTES"),
     ];
     print(table(&columns, &rows));
+    if has_more {
+        print("\nThere are more tenants. Find one with --search, or list all with --json.");
+    }
 
     if is_shared(client)? {
         print(format!(
@@ -89,6 +114,18 @@ fn show_usage(client: &Client, arguments: &Tenants) -> Result<Exit> {
         ));
     }
     Ok(Exit::Done)
+}
+
+/// The tenants for a table, those that need attention first, and whether there are more.
+fn read_first_tenants(client: &Client, path: &str) -> Result<(Vec<Tenant>, bool)> {
+    let read = |filter| client.get::<TenantList>(&format!("{path}&limit={MAX_ROWS}{filter}"));
+    let (mut tenants, others) = (read("&attention=true")?.tenants, read("")?);
+
+    let urgent = BTreeSet::from_iter(tenants.iter().map(|tenant| tenant.name.clone()));
+    tenants.extend(others.tenants.into_iter().filter(|tenant| !urgent.contains(&tenant.name)));
+    let has_more = others.next.is_some() || tenants.len() > MAX_ROWS;
+    tenants.truncate(MAX_ROWS);
+    Ok((tenants, has_more))
 }
 
 /// Reads all pages of a list. `split` returns a page's entries, and where the next page starts.
@@ -110,7 +147,17 @@ fn read_pages<Page: DeserializeOwned, Entry>(
 }
 
 fn tenant_row(tenant: &Tenant) -> Vec<String> {
-    let mut notes = usage_notes(&tenant.usage);
+    let mut notes = Vec::from_iter(tenant.plan.iter().map(|plan| format!("plan {}", escape(plan))));
+    if !matches!(&*tenant.state, "active" | "") {
+        notes.push(escape(&tenant.state).to_string());
+    }
+    if tenant.is_paused {
+        notes.push("paused".to_owned());
+    }
+    if let Some(backlog @ 1..) = tenant.backlog {
+        notes.push(format!("{backlog} in its backlog"));
+    }
+    notes.extend(usage_notes(&tenant.usage));
     if let Some(resource) = &tenant.waits_for {
         notes.push(format!("waits for {}", escape(resource).replace('-', " ")));
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, bail};
 use pumphouse_admin::DEPLOYMENT_TIMEOUT;
 use pumphouse_admin::{Problem, ReadinessStatus, Status};
+use pumphouse_contract::names::split_tenant_subscription;
 use pumphouse_telemetry::Escaped;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -84,6 +85,14 @@ impl Client {
     /// The status of only the host that answers, without the other hosts that share its store.
     pub(crate) fn local_status(&self) -> Result<Status> {
         self.get("/status?local=true")
+    }
+
+    /// Like [`Self::local_status`], but has this subscription even if its tenant isn't loaded.
+    pub(crate) fn local_status_with(&self, subscription: &str) -> Result<Status> {
+        match split_tenant_subscription(subscription) {
+            Some((_, tenant)) => self.get(&format!("/status?local=true&tenant={}", encode(tenant))),
+            None => self.local_status(),
+        }
     }
 
     /// The body of `/readyz`. Ignores the HTTP status, which is 503 if the host isn't ready.

@@ -1,14 +1,17 @@
 //! Finds the handler that a command is about.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
+use pumphouse_admin::Status;
 use pumphouse_config::{Config, HandlerConfig};
+use pumphouse_contract::names::{ALL_TENANTS, split_tenant_subscription, tenant_of};
 
 use crate::args::{CONFIG_FILE, HandlerOptions};
 use crate::host;
 use crate::output::render::escape;
-use crate::remote::client::Client;
+use crate::remote::client::{Client, encode};
 
 /// The most handlers that an error lists.
 const MAX_LISTED: usize = 10;
@@ -28,8 +31,26 @@ pub(crate) fn find_handler(client: &Client, given: Option<&str>) -> Result<Strin
         None => folder_name()?,
     };
 
-    let status = client.local_status()?;
-    let all: Vec<_> = status.handlers.iter().map(|it| escape(&it.name)).collect();
+    // The status of all tenants omits one on a plan while it isn't loaded.
+    let of_tenant = format!("/status?local=true&tenant={}", encode(tenant_of(&wanted)));
+    let status = match wanted.contains('/').then(|| client.get::<Status>(&of_tenant)) {
+        Some(Ok(status)) => status,
+        Some(Err(_)) | None => client.local_status()?,
+    };
+
+    // Only the operator sees a shared subscription. A short name must not select the handler of
+    // whichever tenant on a plan happens to be loaded.
+    let has_plans = status.subscriptions.iter().any(|it| tenant_of(&it.handler) == ALL_TENANTS);
+    let on_plans = status.subscriptions.iter().filter_map(|it| split_tenant_subscription(&it.name));
+    let on_plans = BTreeSet::from_iter(on_plans.map(|(_, tenant)| tenant));
+    let names = status.handlers.iter().map(|it| &it.name);
+    let all = Vec::from_iter(
+        names.filter(|it| !(has_plans && on_plans.contains(tenant_of(it)))).map(|it| escape(it)),
+    );
+    ensure!(
+        !all.is_empty() || !has_plans,
+        "the host has no handler {wanted:?}; use --handler TENANT/NAME with a tenant that `pumphouse tenants` lists"
+    );
     ensure!(!all.is_empty(), "the host has no handler for this token; ask its operator");
     let found = complete(&wanted, &all, "the host");
     match given {

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_contract::activity::{Deliveries, DeliveryPage, DeliveryRecord};
+use pumphouse_contract::names::tenant_of;
 use tokio::time::Instant;
 
 /// The size of the buffer. A record takes up to 7 KiB, plus about 100 bytes for each published
@@ -31,7 +32,8 @@ pub struct Tail {
 struct Buffer {
     /// Until when each subscription is watched. `None` stands for all.
     watched: HashMap<Option<Arc<str>>, Instant>,
-    records: VecDeque<Arc<DeliveryRecord>>,
+    /// `None` in place of an erased tenant's record.
+    records: VecDeque<Option<Arc<DeliveryRecord>>>,
     /// The number of records so far, including dropped ones.
     total: u64,
 }
@@ -56,8 +58,15 @@ impl Tail {
         if state.records.len() == MAX_RECORDS {
             state.records.pop_front();
         }
-        state.records.push_back(record);
+        state.records.push_back(Some(record));
         state.total += 1;
+    }
+
+    /// Drops a tenant's records, so that no later tenant with its name can read them.
+    pub fn erase_tenant(&self, tenant: &str) {
+        for record in &mut self.state.lock().records {
+            record.take_if(|record| tenant_of(&record.handler) == tenant);
+        }
     }
 }
 
@@ -69,7 +78,7 @@ impl Deliveries for Tail {
 
         let cursor = cursor.unwrap_or(state.total);
         let oldest = state.total - state.records.len() as u64;
-        let unread = state.records.iter().skip(cursor.saturating_sub(oldest) as usize);
+        let unread = state.records.iter().skip(cursor.saturating_sub(oldest) as usize).flatten();
         let wanted =
             unread.filter(|record| subscription.is_none_or(|name| name == &*record.subscription));
         DeliveryPage {

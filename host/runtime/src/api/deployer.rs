@@ -90,7 +90,7 @@ impl Deployer {
         let mut stored = self.services.store.versions.sizes(tenant).await?;
         stored.retain(|name, _| self.find_uploads(name).is_ok());
 
-        let active = self.services.registry.active();
+        let active = self.services.active_with(handler);
         let limit = active.config.tenants.get(tenant).map_or(0, |it| it.storage);
         Ok(Quota::new(limit, stored, handler, upload))
     }
@@ -145,7 +145,7 @@ impl Deployer {
         .await?;
 
         // The version may need a secret that was set through another host a moment ago.
-        let _ = self.services.tenant_data.refresh().await;
+        let _ = self.services.active_with(name).tenant_data.refresh().await;
         let before = self.read_history(name).await?;
         if before.desired.number != latest_entry {
             return Err(ChangeError::Conflict.into());
@@ -283,7 +283,7 @@ impl Deployments for Deployer {
             }
             let change = match canary {
                 Some(plan) => {
-                    check_canary_is_safe(&self.services.registry.active().config, name)?;
+                    check_canary_is_safe(&self.services.active_with(name).config, name)?;
                     // Check before the upload. If the canary were refused later, the store would
                     // keep a component that no history refers to.
                     history.check_new_canary(&digest)?;

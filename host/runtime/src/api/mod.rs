@@ -14,7 +14,10 @@ use futures_util::future::OptionFuture;
 use parking_lot::Mutex;
 use pumphouse_admin::{AdminPorts, Metrics, ReadinessCheck, Tls, serve_metrics};
 use pumphouse_config::Host;
-use pumphouse_contract::ports::{Handlers, Subscriptions, Tenants};
+use pumphouse_contract::names::{
+    ALL_TENANTS, split_tenant_subscription, tenant_of, tenant_subscription,
+};
+use pumphouse_contract::ports::{Handlers, SubscriptionStatus, Subscriptions, Tenants};
 use pumphouse_dead_letters::DeadLetterService;
 use pumphouse_telemetry::HostStatus;
 use tokio::net::TcpListener;
@@ -24,6 +27,8 @@ use self::deployer::Deployer;
 use self::test_messages::TestPublisher;
 use self::values::ValuesApi;
 use crate::error::{Error, Result};
+use crate::plans::Plans;
+use crate::plans::signups::SignupApi;
 use crate::services::Services;
 use crate::services::log_flush::FlushedLogs;
 use crate::state_folder::token::AdminToken;
@@ -65,7 +70,7 @@ impl Listeners {
     pub(crate) async fn serve(
         self,
         services: Services,
-        removal: Arc<TenantRemoval>,
+        tenants: (Arc<TenantRemoval>, Arc<Plans>),
         dead_letters: Arc<DeadLetterService>,
         readiness: ReadinessCheck,
         stop: CancellationToken,
@@ -80,7 +85,7 @@ impl Listeners {
         });
         let serving_admin = self
             .admin
-            .map(|admin| admin.serve(&services, removal, dead_letters, metrics, readiness, &stop));
+            .map(|admin| admin.serve(&services, tenants, dead_letters, metrics, readiness, &stop));
         tokio::join!(OptionFuture::from(serving_metrics), OptionFuture::from(serving_admin));
     }
 }
@@ -96,7 +101,7 @@ impl AdminListener {
     async fn serve(
         self,
         services: &Services,
-        removal: Arc<TenantRemoval>,
+        (removal, plans): (Arc<TenantRemoval>, Arc<Plans>),
         dead_letters: Arc<DeadLetterService>,
         metrics: Metrics,
         readiness: ReadinessCheck,
@@ -109,6 +114,7 @@ impl AdminListener {
             token: self.token.subscribe(),
             tokens: services.store.tokens.clone(),
             tenant_lifecycle: removal,
+            plans: Arc::new(SignupApi(plans)),
             sign_in_codes: services.store.cluster.as_ref().map(|cluster| cluster.sign_in_codes()),
             subscriptions: registry.clone(),
             timeline: Arc::new(TimelineApi {
@@ -141,21 +147,35 @@ impl AdminListener {
 
 fn metrics_encoder(services: Services) -> Metrics {
     let metrics = services.pumps.metrics.clone();
-    let Services { registry, sandbox, membership, store, .. } = services;
+    let Services { registry, sandbox, membership, store, metering, .. } = services;
     let scraping = Mutex::new(());
     Arc::new(move || {
         // Handle one scrape at a time. If a scrape applied its older usage after another scrape's
         // newer usage, the lower numbers would look like a reset of the counters, and the usage
         // would be counted twice.
         let _one_at_a_time = scraping.lock();
-        for pump in registry.all().iter().filter_map(|subscription| subscription.pump()) {
+        // The tenants on plans are too many for a series each, so they share those of `NAME@*`. A
+        // status with that name keeps these series while all tenants sleep.
+        let is_in_file = |subscription: &str| split_tenant_subscription(subscription).is_none();
+        let (mut subscriptions, mut handlers) = (registry.list(), Handlers::list(&sandbox));
+        let mut tenants = Tenants::list(&sandbox);
+        subscriptions.extend(registry.active().config.shared_subscriptions().map(|(it, _)| {
+            let name = tenant_subscription(&it.name, ALL_TENANTS);
+            SubscriptionStatus { name, ..SubscriptionStatus::default() }
+        }));
+        handlers.retain(|status| !metering.is_on_plan(tenant_of(&status.name)));
+        tenants.retain(|status| !metering.is_on_plan(&status.name));
+
+        for pump in
+            registry.all().iter().filter(|it| is_in_file(it.name())).filter_map(|it| it.pump())
+        {
             let pumphouse_pump::Subscription { name, source, .. } = pump.subscription();
             metrics.set_source_stats(name, source.buffered(), source.duplicates(), source.lost());
         }
         metrics.encode(&HostStatus {
-            subscriptions: registry.list(),
-            handlers: Handlers::list(&sandbox),
-            tenants: Tenants::list(&sandbox),
+            subscriptions,
+            handlers,
+            tenants,
             isolation: Some(Tenants::isolation(&sandbox)),
             unread_queues: registry.unread_queues(),
             is_config_rejected: registry.rejected_configuration().is_some(),

@@ -89,7 +89,8 @@ impl Start {
     fn readiness(&self, services: &Services) -> Readiness {
         let is_patient = Instant::now() < self.deadline;
         if !self.has_worked.load(Ordering::Relaxed) {
-            let subscriptions = services.registry.all();
+            let mut subscriptions = services.registry.all();
+            subscriptions.retain(|it| !it.config.source.endpoint.connection.is_backlog());
             match subscriptions.iter().filter_map(|it| progress_of(it, services)).max() {
                 Some(Progress::Failed) => return Readiness::SubscriptionsFailed,
                 Some(Progress::Pending) if is_patient => return Readiness::Starting,

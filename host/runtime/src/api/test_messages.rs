@@ -73,7 +73,7 @@ impl TestMessages for TestPublisher {
         Box::pin(async move {
             // Check the tenant again, because a reload may have given the subscription's name to
             // another tenant while the request arrived.
-            let active = self.registry.active();
+            let active = self.registry.active_with(name);
             let subscription = active
                 .subscription(name)
                 .filter(|subscription| tenant.is_none_or(|tenant| tenant == subscription.tenant))

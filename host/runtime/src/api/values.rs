@@ -80,14 +80,15 @@ impl ValuesApi {
         let ValueChange { handler, kind, name, value, .. } = change;
         // If the store has lost the handler's settings, the refresh writes this host's copy back.
         // Otherwise this change would create a new history without the other settings.
-        self.services.tenant_data.refresh().await?;
+        let data = self.services.active_with(handler).tenant_data.clone();
+        data.refresh().await?;
         let history = self.read_history(handler).await?;
 
         if let Some(value) = value.clone() {
             let (updated_at, updated_by) = (self.services.clock.wall(), String::new());
             let mut settings = history.settings.clone();
             settings.insert(name.clone(), Setting { value, updated_at, updated_by });
-            let secrets = self.services.tenant_data.of(handler).secrets;
+            let secrets = data.of(handler).secrets;
             value_limits::check_all(name, *kind, &settings, &secrets)?;
         } else if !history.settings.contains_key(name) {
             return Err(not_found(change));
@@ -99,14 +100,14 @@ impl ValuesApi {
     /// old value may have leaked, so a failed start must not prevent the change.
     async fn change_secret(&self, change: &ValueChange) -> Result<()> {
         let ValueChange { handler, kind, name, value, author, .. } = change;
-        let data = &self.services.tenant_data;
+        let data = self.services.active_with(handler).tenant_data.clone();
         // If the store has lost the document with the handler's secrets, the refresh writes this
         // host's copy back. Otherwise this change would create a new document without the other
         // secrets.
         data.refresh_records_and_secrets().await?;
 
         if let Some(value) = value {
-            let (active, id) = (self.services.registry.active(), SecretId { handler, name });
+            let (active, id) = (self.services.active_with(handler), SecretId { handler, name });
             let entry = Entry {
                 value: data.secrets.encrypt(&active.config, id, value).await?,
                 updated_at: self.services.clock.wall(),
@@ -129,7 +130,7 @@ impl ValuesApi {
 
         // If this refresh fails, the next poll of the store applies the change.
         let _ = data.refresh_records_and_secrets().await;
-        self.services.update_handlers();
+        self.services.active_with(handler).update_handlers();
         Ok(())
     }
 }
@@ -142,7 +143,7 @@ impl ValuesPort for ValuesApi {
                 ValueKind::Secret => self.list_secrets(handler).await?,
             };
 
-            let active = self.services.registry.active();
+            let active = self.services.active_with(handler);
             let config = active.config.handlers.get(handler);
             for value in &mut values {
                 if config.is_some_and(|config| grants::defines(config, &value.name)) {
@@ -158,7 +159,7 @@ impl ValuesPort for ValuesApi {
         Box::pin(async move {
             let ValueChange { handler, kind, name, value, .. } = &change;
             if let Some(value) = value {
-                let active = self.services.registry.active();
+                let active = self.services.active_with(handler);
                 let removed = || ValueError::NotFound(format!("handler {handler} was removed"));
                 let config = active.config.handlers.get(handler).ok_or_else(removed)?;
                 value_limits::check_name(config, name)?;

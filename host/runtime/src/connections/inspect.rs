@@ -204,7 +204,8 @@ impl Inspector {
         let Some(info) = &self.source else { return Vec::new() };
         let known = review(slice::from_ref(offline));
         let mut findings = review(&[with_broker_info(offline, &self.subscription, info)]);
-        findings.retain(|finding| !known.contains(finding));
+        // A shared subscription has no retries, which the findings are about.
+        findings.retain(|finding| !known.contains(finding) && self.subscription.shared.is_none());
         findings
     }
 }

@@ -1,6 +1,7 @@
 //! The connections to brokers. They open the sources and destinations of subscriptions. A *sink* is
 //! an open destination, and a *binding* is one handler of a subscription.
 
+pub(crate) mod backlog;
 mod bookmark;
 pub(crate) mod databases;
 pub(crate) mod inspect;
@@ -10,6 +11,7 @@ pub(crate) mod open;
 mod position;
 mod shared;
 mod store_queues;
+mod tenant_sink;
 #[cfg(test)]
 mod tests;
 
@@ -31,11 +33,13 @@ use pumphouse_store::Store;
 use pumphouse_store::bookmarks::Bookmarks;
 use tokio::sync::OnceCell;
 
+use backlog::{Backlog, BacklogConnection};
 use bookmark::StoredBookmark;
 use inspect::SinkAnswers;
 use lazy::LazyConnection;
 pub(crate) use shared::SharedSinks;
 use store_queues::StoreConnection;
+use tenant_sink::TenantSink;
 
 use crate::error::name_handler_if_several;
 
@@ -65,6 +69,15 @@ pub struct Connections {
     bookmarks: Option<Arc<dyn Bookmarks>>,
     context: ConnectContext,
     sink_answers: Arc<SinkAnswers>,
+    /// Set in the connections of a tenant on a plan.
+    tenant: Option<Arc<PlanTenant>>,
+}
+
+struct PlanTenant {
+    name: String,
+    backlog: Arc<BacklogConnection>,
+    /// The headers in which shared subscriptions look for a tenant's name.
+    headers: Vec<String>,
 }
 
 impl Connections {
@@ -87,6 +100,7 @@ impl Connections {
             bookmarks: None,
             context,
             sink_answers: Arc::default(),
+            tenant: None,
         }
     }
 
@@ -110,6 +124,16 @@ impl Connections {
         Self { store: Some(Arc::new(queues)), bookmarks: Some(store.bookmarks.clone()), ..self }
     }
 
+    /// Adds the backlog of a tenant on a plan. `config` is that of the file.
+    pub(crate) fn for_tenant(&self, config: &Config, name: &str, backlog: Backlog) -> Self {
+        let tenant = PlanTenant {
+            name: name.to_owned(),
+            backlog: Arc::new(BacklogConnection(Arc::new(backlog))),
+            headers: config.shared_subscriptions().map(|(_, it)| it.header.clone()).collect(),
+        };
+        Self { tenant: Some(Arc::new(tenant)), ..self.clone() }
+    }
+
     /// Prepares the connections for a new configuration. Reuses each connection whose section in
     /// the configuration file is unchanged.
     pub(crate) async fn reopen(&self, config: &Config) -> Result<Self, OpenError> {
@@ -119,6 +143,7 @@ impl Connections {
             bookmarks: self.bookmarks.clone(),
             context: self.context.clone(),
             sink_answers: Arc::default(),
+            tenant: None,
         };
         connections.open_embedded(config).await?;
         Ok(connections)
@@ -159,6 +184,9 @@ impl Connections {
     }
 
     async fn connect(&self, endpoint: &Endpoint) -> Result<Arc<dyn Connection>, OpenError> {
+        if let (Some(tenant), true) = (&self.tenant, endpoint.connection.is_backlog()) {
+            return Ok(tenant.backlog.clone());
+        }
         match (self.find(endpoint), &self.store) {
             (Some(lazy), _) => lazy.connect(&self.context).await,
             (None, Some(store)) if endpoint.connection.is_store() => Ok(store.clone()),
@@ -310,6 +338,12 @@ impl Connections {
                 message: format!("grants.publish.{name}: {}", error.message),
                 ..error
             })?;
+            let sink = match self.tenant.as_deref() {
+                Some(PlanTenant { name, headers, .. }) => {
+                    Arc::new(TenantSink { sink, tenant: name.clone(), headers: headers.clone() })
+                }
+                None => sink,
+            };
             sinks.insert(name.as_str().into(), sink);
         }
         Ok(sinks)

@@ -35,7 +35,8 @@ pub(super) struct StoreConnection {
 
 struct Measurement {
     started_at: Instant,
-    depths: Vec<QueueDepth>,
+    /// By tenant.
+    depths: BTreeMap<String, Vec<QueueDepth>>,
 }
 
 impl StoreConnection {
@@ -71,11 +72,14 @@ impl StoreConnection {
         let asked_at = Instant::now();
         let mut last = self.last_depths.lock().await;
         if last.as_ref().is_none_or(|last| last.started_at < asked_at) {
-            let started_at = Instant::now();
-            *last = Some(Measurement { started_at, depths: self.queues.depths().await? });
+            let (started_at, mut depths) = (Instant::now(), BTreeMap::<_, Vec<_>>::new());
+            for depth in self.queues.depths().await? {
+                depths.entry(depth.queue.tenant.clone()).or_default().push(depth);
+            }
+            *last = Some(Measurement { started_at, depths });
         }
 
-        let all = last.iter().flat_map(|last| &last.depths);
+        let all = last.iter().filter_map(|last| last.depths.get(&wanted.tenant)).flatten();
         let own = all.filter(|it| self.counts_for(&it.queue, wanted));
         Ok(Depth {
             messages: Some(own.clone().map(|it| it.messages).sum()),

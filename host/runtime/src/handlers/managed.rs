@@ -40,6 +40,10 @@ impl ManagedHandler {
         }
     }
 
+    pub(crate) fn has_canary(&self) -> bool {
+        self.uploads.as_ref().is_some_and(|uploads| uploads.canary_status().is_some())
+    }
+
     /// Whether the store has answered that the handler has no version.
     pub(crate) fn is_undeployed(&self) -> bool {
         self.uploads.as_ref().is_some_and(|uploads| uploads.is_undeployed())

@@ -116,6 +116,19 @@ impl HandlerLoader {
         }
     }
 
+    /// A loader for a tenant on a plan, which keeps its components under `folder`.
+    pub(crate) fn for_tenant(&self, tenant_data: Arc<TenantData>, folder: PathBuf) -> Self {
+        Self {
+            sandbox: self.sandbox.clone(),
+            tenant_data,
+            versions: self.versions.clone(),
+            state: folder,
+            scanner: self.scanner.clone(),
+            config_file: self.config_file.clone(),
+            folders: Mutex::default(),
+        }
+    }
+
     /// Loads these handlers concurrently. If a component can't be used, its handler keeps the
     /// earlier version or has no version yet. If a secret can't be read, its handler waits for the
     /// secret. But if that handler works now, loading fails instead, so that a reload doesn't stop

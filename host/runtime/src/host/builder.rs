@@ -25,6 +25,8 @@ use crate::connections::open::open_all;
 use crate::error::{Error, Result};
 use crate::handlers::{self, HandlerLoader, ManagedHandlers};
 use crate::metering::Metering;
+use crate::plans::Plans;
+use crate::plans::signups::check_configuration;
 use crate::services::{Services, report};
 use crate::state_folder::last_known::LastKnownFile;
 use crate::state_folder::lock::StateLock;
@@ -201,6 +203,7 @@ impl Builder {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let connections = Connections::open(&config, &clock).await?;
         let store = open_store(&config, self.store).await?;
+        check_configuration(&store, None, &config).await?;
         let connections = connections.with_store(&store, &config);
         let last_known = Arc::new(LastKnownFile::load(&config.host.state));
         let tenant_data = Arc::new(TenantData::load(&config, &store, &last_known).await?);
@@ -239,7 +242,8 @@ impl Builder {
         });
         let pauses = KnownPauses::load(&store, &last_known, self.is_paused).await?;
         let host_name = report::host_name(config.host.admin_listen);
-        let active = ActiveConfig::new(config, connections, loaded, &membership, None);
+        let active =
+            ActiveConfig::new(config, connections, loaded, tenant_data.clone(), &membership, None);
 
         let timeline = Arc::new(HostTimeline::new(store.timeline.clone()));
         let collect_counts: CollectCounts = {
@@ -261,11 +265,11 @@ impl Builder {
             indexed_depths: Arc::new(indexed_depths),
             tail: Arc::default(),
             customize: self.customize,
+            on_moved: Default::default(),
             suspect_lock: Arc::default(),
             warned_uncounted: Default::default(),
         });
-        let metering =
-            Metering::new(store.usage.clone(), sandbox.clone(), tenant_data.clone(), clock.clone());
+        let metering = Metering::new(store.usage.clone(), sandbox.clone(), clock.clone());
         let services = Services {
             clock,
             store,
@@ -285,10 +289,11 @@ impl Builder {
         let removal = Arc::new(TenantRemoval::new(services.clone(), last_known));
         removal.apply_configuration().await;
         metering::load(&services).await;
-        services.pumps.start_all(attempts);
+        let plans = Plans::new(services.clone()).await;
+        services.pumps.start_all(&services.registry.active(), attempts);
         services.registry.warn_about_unread_queues();
 
-        Ok(Host::new(services, removal, lock, listeners))
+        Ok(Host::new(services, removal, plans, lock, listeners))
     }
 }
 

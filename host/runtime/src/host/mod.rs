@@ -23,6 +23,8 @@ use tokio_util::task::TaskTracker;
 
 use crate::api::{Listeners, readiness};
 use crate::error::{Error, Result};
+use crate::plans::catalog::PlanCatalog;
+use crate::plans::{Plans, scheduler};
 use crate::services::Services;
 use crate::state_folder::lock::StateLock;
 use crate::subscriptions::subscription::SubscriptionState;
@@ -48,6 +50,7 @@ const PROGRESS_LOG_INTERVAL: Duration = Duration::from_secs(5);
 pub struct Host {
     services: Services,
     removal: Arc<TenantRemoval>,
+    plans: Arc<Plans>,
     dead_letters: Arc<DeadLetterService>,
     readiness: ReadinessCheck,
     lock: StateLock,
@@ -64,19 +67,20 @@ impl Host {
     fn new(
         services: Services,
         removal: Arc<TenantRemoval>,
+        plans: Arc<Plans>,
         lock: StateLock,
         listeners: Listeners,
     ) -> Self {
         let Services { registry, store, clock, .. } = &services;
         let memory = pumphouse_sandbox::host_memory();
-        let dead_letters =
-            Arc::new(DeadLetterService::new(store, registry.clone(), clock.clone(), memory));
+        let catalog = Arc::new(PlanCatalog::new(plans.clone()));
+        let dead_letters = Arc::new(DeadLetterService::new(store, catalog, clock.clone(), memory));
         let readiness = readiness::watch(services.clone());
 
         let (tasks, stopped) = (TaskTracker::new(), CancellationToken::new());
         tasks.spawn(listeners.serve(
             services.clone(),
-            removal.clone(),
+            (removal.clone(), plans.clone()),
             dead_letters.clone(),
             readiness.clone(),
             stopped.clone(),
@@ -88,6 +92,7 @@ impl Host {
         tasks.spawn(cluster::run(services.clone(), stopped.clone()));
         tasks.spawn(until(&stopped, handlers::follow_store(services.clone())));
         tasks.spawn(until(&stopped, judge::judge_canaries(services.clone())));
+        tasks.spawn(until(&stopped, scheduler::run(plans.clone())));
 
         // The tasks above run until the last message is settled. The tasks below end as soon as the
         // host begins to stop.
@@ -107,6 +112,7 @@ impl Host {
         Self {
             services,
             removal,
+            plans,
             dead_letters,
             readiness,
             lock,
@@ -144,7 +150,7 @@ impl Host {
         let _changing = self.changing.lock().await;
         let registry = &self.services.registry;
         let old_names = self.tenants_and_handlers();
-        let reload = reload::reload(path, &self.services);
+        let reload = reload::reload(path, &self.services, &self.plans);
         let Some(result) = registry.closing.run_until_cancelled(reload).await else {
             return Err(Error::Stopping);
         };
@@ -204,14 +210,16 @@ impl Host {
         let finished =
             log_while_waiting(last_calls, || "the handlers' background work".into()).await;
         if !matches!(finished, Some(Ok(()))) {
-            let active = self.services.registry.active();
-            active.handlers.values().for_each(|handler| handler.loaded.cancel_last_calls());
+            for active in self.services.registry.all_active() {
+                active.handlers.values().for_each(|handler| handler.loaded.cancel_last_calls());
+            }
         }
     }
 
     /// Flushes the store, ends the background tasks, and closes the connections to the brokers.
     async fn close(&self) {
         let store = &self.services.store;
+        let _ = timeout(TASK_TIMEOUT, self.plans.close()).await;
         join(store.keys.flush(), store.dead_letters.flush()).await;
         self.stopped.cancel();
         let _ = timeout(TASK_TIMEOUT, self.tasks.wait()).await;
@@ -260,6 +268,7 @@ impl Drop for Host {
         self.services.registry.closing.cancel();
         self.dead_letters.cancel_all();
         self.stopped.cancel();
+        self.plans.dropped.cancel();
         for subscription in self.services.registry.all_with_retired() {
             subscription.stopping.cancel();
             subscription.drain();

@@ -13,6 +13,8 @@ use crate::connections::databases;
 use crate::connections::open::{OpenAttempt, open_all};
 use crate::error::{Error, Result, name_handler_if_several, run_blocking};
 use crate::handlers;
+use crate::plans::Plans;
+use crate::plans::signups::check_configuration;
 use crate::services::Services;
 use crate::subscriptions::active::ActiveConfig;
 use crate::subscriptions::registry::Registry;
@@ -21,15 +23,15 @@ use crate::subscriptions::registry::Registry;
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Applies the configuration in the file. Keeps the current one if anything in it is wrong.
-pub(super) async fn reload(path: &Path, services: &Services) -> Result<()> {
-    let reload = load_and_apply(path, services);
+pub(super) async fn reload(path: &Path, services: &Services, plans: &Plans) -> Result<()> {
+    let reload = load_and_apply(path, services, plans);
     match &services.loader.config_file {
         Some(config_file) => config_file.while_reloading(reload).await,
         None => reload.await,
     }
 }
 
-async fn load_and_apply(path: &Path, services: &Services) -> Result<()> {
+async fn load_and_apply(path: &Path, services: &Services, plans: &Plans) -> Result<()> {
     let old = services.registry.active();
     let (file, brokers) = (path.to_owned(), old.config.brokers.clone());
     let loaded = run_blocking(move || pumphouse_config::load(&file, &brokers)).await?;
@@ -54,6 +56,7 @@ async fn load_and_apply(path: &Path, services: &Services) -> Result<()> {
     let mut config = loaded.config;
     config.host.max_instances = old.config.host.max_instances;
 
+    check_configuration(&services.store, Some(&old.config), &config).await?;
     let (new, attempts) = prepare(config, &changes, services).await?;
     let is_temporary = old.config.is_volatile() && services.store.cluster.is_none();
     if is_temporary && !new.config.is_volatile() {
@@ -70,6 +73,9 @@ async fn load_and_apply(path: &Path, services: &Services) -> Result<()> {
         );
     }
     apply(&changes, services, new, attempts);
+    if changes.plans {
+        plans.restart_all();
+    }
     Ok(())
 }
 
@@ -117,7 +123,14 @@ async fn prepare(
     handlers.retain(|name, _| config.handlers.contains_key(name));
     handlers.extend(loaded);
     Ok((
-        ActiveConfig::new(config, connections, handlers, &services.membership, Some(old)),
+        ActiveConfig::new(
+            config,
+            connections,
+            handlers,
+            tenant_data.clone(),
+            &services.membership,
+            Some(old),
+        ),
         attempts,
     ))
 }
@@ -174,10 +187,10 @@ fn apply(
     log_grant_changes(&changes.handlers, &old.config, &new.config);
     cancel_revoked_last_calls(&changes.handlers, &old, &new.config);
     registry.set_active(new);
-    services.metering.collect(&registry.active().config);
+    services.metering.collect(&registry.active());
     // Secrets may have changed while the new handlers were loaded.
     services.update_handlers();
-    services.pumps.start_all(attempts);
+    services.pumps.start_all(&registry.active(), attempts);
     let outdated = changes.handlers.stopped.iter().chain(&changes.handlers.restarted);
     outdated.filter_map(|name| old.handlers.get(name)).for_each(|handler| handler.unload());
     registry.warn_about_unread_queues();

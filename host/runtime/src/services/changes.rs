@@ -26,8 +26,8 @@ pub(crate) async fn store_change(
     }
 
     // If this refresh fails, the next poll of the store applies the change.
-    let _ = services.tenant_data.refresh().await;
-    services.update_handlers();
+    let _ = services.active_with(handler).tenant_data.refresh().await;
+    services.active_with(handler).update_handlers();
     Ok(history)
 }
 

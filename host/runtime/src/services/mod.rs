@@ -1,18 +1,21 @@
 //! The parts of a host that are created once, and that the admin API and the tasks share.
 
 pub(crate) mod changes;
+pub(crate) mod erasure;
 pub(crate) mod log_flush;
 pub(crate) mod report;
 
 use std::sync::Arc;
 
 use pumphouse_contract::Clock;
+use pumphouse_contract::names::tenant_of;
 use pumphouse_sandbox::Sandbox;
 use pumphouse_store::Store;
 
 use self::log_flush::LogFlush;
 use crate::handlers::{HandlerLoader, ManagedHandler};
 use crate::metering::Metering;
+use crate::subscriptions::active::ActiveConfig;
 use crate::subscriptions::factory::PumpFactory;
 use crate::subscriptions::membership::Membership;
 use crate::subscriptions::registry::Registry;
@@ -25,6 +28,7 @@ pub(crate) struct Services {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) store: Store,
     pub(crate) sandbox: Sandbox,
+    /// The data of the tenants in files.
     pub(crate) tenant_data: Arc<TenantData>,
     pub(crate) metering: Arc<Metering>,
     pub(crate) loader: Arc<HandlerLoader>,
@@ -38,13 +42,24 @@ pub(crate) struct Services {
 }
 
 impl Services {
-    /// A handler of the active configuration, by its full name.
+    /// A handler in the file or of an awake tenant, by its full name.
     pub(crate) fn handler(&self, name: &str) -> Option<Arc<ManagedHandler>> {
-        self.registry.active().handlers.get(name).cloned()
+        self.active_with(name).handlers.get(name).cloned()
     }
 
-    /// Applies this host's copy of the tenants' data to all handlers.
+    /// The configuration that has a handler, which is given by its full name.
+    pub(crate) fn active_with(&self, handler: &str) -> Arc<ActiveConfig> {
+        self.registry.active_of(tenant_of(handler))
+    }
+
+    /// Drops what this host has in memory of an erased tenant's messages.
+    pub(crate) fn erase_activity(&self, tenant: &str) {
+        self.timeline.erase_tenant(tenant);
+        self.pumps.tail.erase_tenant(tenant);
+    }
+
+    /// Applies this host's copy of the tenants' data to all handlers in the file.
     pub(crate) fn update_handlers(&self) {
-        self.registry.active().handlers.values().for_each(|handler| handler.update());
+        self.registry.active().update_handlers();
     }
 }

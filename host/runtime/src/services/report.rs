@@ -5,38 +5,44 @@ use std::sync::Arc;
 
 use pumphouse_admin::{HostReport, Hosts, Reports};
 use pumphouse_contract::ports::BoxFuture;
+use pumphouse_store::cluster::Cluster;
 
 use super::Services;
 use crate::subscriptions::depths;
 
-/// The current status of this host.
-pub(crate) fn own_report(services: &Services) -> HostReport {
+/// The current status of this host. Only that of `tenant`, if given.
+pub(crate) fn own_report(services: &Services, tenant: Option<&str>) -> HostReport {
     let registry = &*services.registry;
-    let active = registry.active();
+    let file = registry.active();
     let mut report = HostReport::new(
         &services.host_name,
         env!("CARGO_PKG_VERSION"),
         &registry.config_digest(),
         registry,
         &services.sandbox,
-        &services.sandbox,
+        tenant,
     );
-    report.tenants = Some(active.config.tenants.keys().cloned().collect());
+    report.plans = file.config.plans.keys().cloned().collect();
+    if tenant.is_none() {
+        report.tenants = Some(file.config.tenants.keys().cloned().collect());
+        // These include the tenants that are being loaded, or are finishing their calls.
+        report.awake_tenants = services.metering.tenants_on_plans().into_iter().collect();
+    }
 
-    let (rates, depths) = (services.timeline.rates(), depths::of_embedded_sources(&active));
+    let (rates, depths) = (services.timeline.rates(), depths::of_embedded_sources(&file, tenant));
     for (name, subscription) in &mut report.subscriptions {
         subscription.is_paused = registry.is_paused(name);
         subscription.messages_per_second = rates.get(name).copied().unwrap_or_default();
         subscription.embedded_depth = depths.get(name).copied();
     }
-    for state in registry.all() {
+    for state in registry.all_of(tenant) {
         if let Some(subscription) = report.subscriptions.get_mut(state.name()) {
             subscription.needs_more_concurrency =
                 state.concurrency_samples.needs_more_concurrency();
         }
     }
     for (name, handler) in &mut report.handlers {
-        if let Some(uploads) = active.handlers.get(name).and_then(|it| it.uploads.as_ref()) {
+        if let Some(uploads) = services.handler(name).and_then(|it| it.uploads.clone()) {
             uploads.add_to_report(handler);
         }
     }
@@ -45,11 +51,17 @@ pub(crate) fn own_report(services: &Services) -> HostReport {
 
 /// The reports of this host, and of the others that share its store.
 pub(crate) async fn of_all_hosts(services: &Services) -> Reports {
-    collect(services, false).await
+    collect(services, false, None).await
 }
 
-async fn collect(services: &Services, is_local: bool) -> Reports {
-    let own = || own_report(services);
+/// Like [`of_all_hosts`], but this host's report is empty.
+pub(crate) async fn of_other_hosts(cluster: &dyn Cluster, services: &Services) -> Reports {
+    let (error, request) = (services.membership.store_error(), cluster.other_hosts());
+    Reports::collect(HostReport::default, error, Some(request)).await
+}
+
+async fn collect(services: &Services, is_local: bool, tenant: Option<&str>) -> Reports {
+    let own = || own_report(services, tenant);
     let Some(cluster) = &services.store.cluster else { return Reports::of_single_host(own()) };
 
     let request = (!is_local).then(|| cluster.other_hosts());
@@ -73,6 +85,10 @@ pub(crate) fn host_name(admin: Option<SocketAddr>) -> Arc<str> {
 
 impl Hosts for Services {
     fn reports(&self, is_local: bool) -> BoxFuture<'_, Reports> {
-        Box::pin(collect(self, is_local))
+        Box::pin(collect(self, is_local, None))
+    }
+
+    fn reports_about<'a>(&'a self, tenant: &'a str, is_local: bool) -> BoxFuture<'a, Reports> {
+        Box::pin(collect(self, is_local, Some(tenant)))
     }
 }

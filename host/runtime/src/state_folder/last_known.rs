@@ -47,7 +47,8 @@ pub(crate) struct StoredPause {
 
 /// Keeps [`LastKnown`] on the disk.
 pub(crate) struct LastKnownFile {
-    path: PathBuf,
+    /// `None` if the content is only in memory.
+    path: Option<PathBuf>,
     content: Mutex<LastKnown>,
 }
 
@@ -57,11 +58,16 @@ impl LastKnownFile {
         let path = state.join(LAST_KNOWN_FILE);
         let content = fs::read(&path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
         let is_missing = content.is_none();
-        let file = Self { path, content: Mutex::new(content.unwrap_or_default()) };
+        let file = Self { path: Some(path), content: Mutex::new(content.unwrap_or_default()) };
         if is_missing {
             file.convert_separate_files(state);
         }
         file
+    }
+
+    /// For a tenant on a plan, which is loaded only while the store answers.
+    pub(crate) fn in_memory(content: LastKnown) -> Self {
+        Self { path: None, content: Mutex::new(content) }
     }
 
     /// Takes over the four files that a host with `tenants.db` 6 wrote instead of this one.
@@ -89,7 +95,7 @@ impl LastKnownFile {
             known.own_tenants = tenants.unwrap_or_default().lines().map(str::to_owned).collect();
             known.handlers_with_secrets = values.map(read_handlers);
         });
-        if self.path.exists() {
+        if self.path.as_deref().is_some_and(Path::exists) {
             paths.iter().for_each(|path| drop(fs::remove_file(path)));
         }
     }
@@ -107,17 +113,20 @@ impl LastKnownFile {
         let old = content.clone();
         change(&mut content);
 
-        if *content != old && self.write(&content).is_err() {
-            let _ = fs::remove_file(&self.path);
+        if let Some(path) = &self.path
+            && *content != old
+            && write(path, &content).is_err()
+        {
+            let _ = fs::remove_file(path);
         }
     }
+}
 
-    fn write(&self, content: &LastKnown) -> io::Result<()> {
-        let partial = self.path.with_extension("partial");
-        fs::write(&partial, serde_json::to_vec(content)?)?;
-        File::open(&partial)?.sync_all()?;
-        fs::rename(&partial, &self.path)
-    }
+fn write(path: &Path, content: &LastKnown) -> io::Result<()> {
+    let partial = path.with_extension("partial");
+    fs::write(&partial, serde_json::to_vec(content)?)?;
+    File::open(&partial)?.sync_all()?;
+    fs::rename(&partial, path)
 }
 
 #[cfg(test)]

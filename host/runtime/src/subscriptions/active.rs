@@ -5,11 +5,16 @@ use std::sync::Arc;
 
 use pumphouse_config::{Config, Endpoint, RejectionDestination, Subscription};
 use pumphouse_contract::SubscriptionInfo;
+use pumphouse_contract::scopes::Scopes;
+use pumphouse_contract::store::StoreError;
 use pumphouse_pump::{RateLimiter, SharedLimit};
+use tokio::sync::OnceCell;
 
+use super::first_name;
 use super::membership::Membership;
 use crate::connections::Connections;
 use crate::handlers::ManagedHandlers;
+use crate::tenant_data::TenantData;
 
 /// The tenant or subscription that has a `messages_rate`.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -18,11 +23,14 @@ pub(crate) enum RateOwner {
     Tenant(String),
 }
 
-/// The active configuration with everything that was opened for it. A reload replaces it.
+/// A configuration with everything that was opened for it: that of the file, which a reload
+/// replaces, or that of an awake tenant on a plan.
 pub(crate) struct ActiveConfig {
     pub(crate) config: Config,
     pub(crate) connections: Connections,
     pub(crate) handlers: ManagedHandlers,
+    /// What its tenants have put into the store.
+    pub(crate) tenant_data: Arc<TenantData>,
     /// The limits on concurrent calls, by the name of the tenant or handler.
     pub(crate) limits: BTreeMap<String, Arc<SharedLimit>>,
     pub(crate) rate_limiters: BTreeMap<RateOwner, Arc<RateLimiter>>,
@@ -31,6 +39,7 @@ pub(crate) struct ActiveConfig {
     pub(crate) subscription_infos: Vec<SubscriptionInfo>,
     /// The dead-letter queues, by their names in the index of dead letters.
     pub(crate) destinations: BTreeMap<String, RejectionDestination>,
+    queue_names: OnceCell<BTreeMap<String, String>>,
 }
 
 impl ActiveConfig {
@@ -41,6 +50,7 @@ impl ActiveConfig {
         config: Config,
         connections: Connections,
         handlers: ManagedHandlers,
+        tenant_data: Arc<TenantData>,
         membership: &Membership,
         old: Option<&Self>,
     ) -> Arc<Self> {
@@ -61,11 +71,35 @@ impl ActiveConfig {
             config,
             connections,
             handlers,
+            tenant_data,
             limits,
             rate_limiters,
             subscription_infos,
             destinations,
+            queue_names: OnceCell::new(),
         })
+    }
+
+    /// The name of each shared subscription's queue in the tenants' backlogs. It stays the same if
+    /// the subscription is renamed.
+    pub(crate) async fn queue_names(
+        &self,
+        scopes: &dyn Scopes,
+    ) -> Result<&BTreeMap<String, String>, StoreError> {
+        let find = async || {
+            let mut names = BTreeMap::new();
+            for subscription in self.config.subscriptions.iter().filter(|it| it.shared.is_some()) {
+                let queue = first_name::of_queue(scopes, &self.config, subscription).await?;
+                names.insert(subscription.name.clone(), queue);
+            }
+            Ok(names)
+        };
+        self.queue_names.get_or_try_init(find).await
+    }
+
+    /// Applies its copy of the tenants' data to its handlers.
+    pub(crate) fn update_handlers(&self) {
+        self.handlers.values().for_each(|handler| handler.update());
     }
 
     pub(crate) fn subscription(&self, name: &str) -> Option<&Subscription> {

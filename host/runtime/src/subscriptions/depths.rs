@@ -144,7 +144,8 @@ pub(crate) fn spawn_for_source(state: &Arc<SubscriptionState>, active: &ActiveCo
             let depth =
                 timeout(TIMEOUT, Box::pin(connections.depth_with_sink(source, &sink))).await;
             state.set_source_depth(depth.ok().flatten().unwrap_or_default());
-            sleep(SOURCE_INTERVAL).await;
+            sleep(if source.endpoint.connection.is_backlog() { INTERVAL } else { SOURCE_INTERVAL })
+                .await;
         }
     }));
 }
@@ -164,12 +165,10 @@ pub(crate) async fn of_sources(
     active: &ActiveConfig,
     tenant: Option<&str>,
 ) -> BTreeMap<String, u64> {
-    let (mut depths, mut requests) = (of_embedded_sources(active), Vec::new());
+    let (mut depths, mut requests) = (of_embedded_sources(active, tenant), Vec::new());
     for subscription in &active.config.subscriptions {
         let (name, source) = (subscription.name.clone(), &subscription.source);
-        if tenant.is_some_and(|tenant| tenant != subscription.tenant) {
-            depths.remove(&name);
-        } else if is_measured_by_request(source) {
+        if tenant.is_none_or(|it| it == subscription.tenant) && is_measured_by_request(source) {
             requests.push(async { Some((name, active.connections.depth(source).await?)) });
         }
     }
@@ -180,11 +179,16 @@ pub(crate) async fn of_sources(
     depths
 }
 
-/// The number of messages in each embedded source, by subscription.
-pub(crate) fn of_embedded_sources(active: &ActiveConfig) -> BTreeMap<String, u64> {
+/// The number of messages in each embedded source, by subscription. Only those of `tenant`, if
+/// given.
+pub(crate) fn of_embedded_sources(
+    active: &ActiveConfig,
+    tenant: Option<&str>,
+) -> BTreeMap<String, u64> {
     let depths = active.connections.embedded_depths();
     let subscriptions = active.config.subscriptions.iter();
     subscriptions
+        .filter(|it| tenant.is_none_or(|name| name == it.tenant))
         .filter(|it| it.source.endpoint.connection.is_embedded())
         .filter_map(|it| Some((it.name.clone(), *depths.get(&it.source.endpoint.name)?)))
         .collect()

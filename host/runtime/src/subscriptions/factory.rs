@@ -1,13 +1,14 @@
 //! Assembles the parts of a subscription's pump from the configuration and the host's services.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_broker_common::SinkConfig;
-use pumphouse_config::Binding;
+use pumphouse_config::{Binding, MOVE_DEADLINE};
 use pumphouse_contract::Clock;
+use pumphouse_contract::names::{ALL_TENANTS, split_tenant_subscription, tenant_subscription};
 use pumphouse_contract::ports::{Database, Handler, Observer, Sink, Tracer};
 use pumphouse_dead_letters::{IndexedDepths, IndexingSink};
 use pumphouse_pump::{
@@ -20,6 +21,7 @@ use pumphouse_telemetry::{Metrics, Subscription as Labels};
 
 use super::active::{ActiveConfig, RateOwner};
 use super::membership::Membership;
+use super::mover::{Mover, OnMoved};
 use super::registry::Registry;
 use super::subscription::SubscriptionState;
 use crate::connections::databases::DatabasePools;
@@ -49,6 +51,8 @@ pub(crate) struct PumpFactory {
     pub(crate) indexed_depths: Arc<IndexedDepths>,
     pub(crate) tail: Arc<Tail>,
     pub(crate) customize: Option<Customize>,
+    /// Set before the first subscription starts.
+    pub(crate) on_moved: OnceLock<OnMoved>,
     /// Locked during the call for a *suspect*: a message that may have crashed the host before. So
     /// only one suspect runs at a time (C-17).
     pub(crate) suspect_lock: Arc<tokio::sync::Mutex<()>>,
@@ -70,6 +74,8 @@ pub(super) struct Assembler<'a> {
     pub(super) active: &'a ActiveConfig,
     pub(super) databases: Databases,
     pub(super) first_names: FirstNames,
+    /// The handler of a shared subscription.
+    pub(super) mover: Option<Mover>,
 }
 
 impl Assembler<'_> {
@@ -81,7 +87,11 @@ impl Assembler<'_> {
 
         let handler = &subscription.handler_name();
         let (system, source) = (endpoints.source.capabilities().system, &source.endpoint.name);
-        let labels = Labels { name, tenant, handler, system, source };
+        let shared_names = shared_labels(subscription);
+        let labels = match &shared_names {
+            Some((name, handler)) => Labels { name, tenant: ALL_TENANTS, handler, system, source },
+            None => Labels { name, tenant, handler, system, source },
+        };
         let native_limit = endpoints.broker_info.native_limit.or(subscription.native_limit());
         let observer = factory.metrics.subscription(labels, native_limit);
 
@@ -92,12 +102,17 @@ impl Assembler<'_> {
                 Some(_) => observer.clone(),
                 None => factory.metrics.binding(labels, native_limit),
             };
-            bindings.push(self.assemble_binding(binding, sinks, observer)?);
+            bindings.push(match &self.mover {
+                Some(mover) => move_with(mover, observer),
+                None => self.assemble_binding(binding, sinks, observer)?,
+            });
         }
 
         let rate_owners =
             [RateOwner::Subscription(name.clone()), RateOwner::Tenant(tenant.clone())];
         let rate_limiters = rate_owners.iter().filter_map(|owner| active.rate_limiters.get(owner));
+        // Only one host at a time runs a tenant on a plan, so no other must learn of its holds.
+        let shares_holds = factory.store.cluster.is_some() && shared_names.is_none();
         Some(Subscription {
             name: name.as_str().into(),
             source_name: subscription.source.endpoint.name.as_str().into(),
@@ -109,7 +124,7 @@ impl Assembler<'_> {
             sinks: self.with_index(endpoints.sinks),
             limits: active.limits.get(tenant).into_iter().cloned().collect(),
             rate_limiters: rate_limiters.cloned().collect(),
-            on_hold: factory.store.cluster.is_some().then(|| factory.membership.on_hold(name)),
+            on_hold: shares_holds.then(|| factory.membership.on_hold(name)),
             observer,
             tracer: factory.tracer.clone(),
             message_memory: active.connections.message_memory().clone(),
@@ -124,7 +139,7 @@ impl Assembler<'_> {
         destinations: &GrantedSinks,
         observer: Arc<dyn Observer>,
     ) -> Option<BindingSettings> {
-        let Self { state, factory, active, databases, first_names } = self;
+        let Self { state, factory, active, databases, first_names, .. } = self;
         let config = active.config.handlers.get(handler)?;
         // The scope separates this binding's rows in the store, such as its records of handled
         // messages, from those of other bindings.
@@ -194,5 +209,26 @@ impl Assembler<'_> {
             key: settings.key.clone(),
             ttl: settings.ttl,
         })
+    }
+}
+
+/// The subscription and the handler in the metrics of a tenant on a plan. All such tenants share
+/// them, because a series for each would be too many.
+fn shared_labels(subscription: &pumphouse_config::Subscription) -> Option<(String, String)> {
+    let (shared, tenant) = split_tenant_subscription(&subscription.name)?;
+    let handler = subscription.handler_name().replacen(tenant, ALL_TENANTS, 1);
+    Some((tenant_subscription(shared, ALL_TENANTS), handler))
+}
+
+fn move_with(mover: &Mover, observer: Arc<dyn Observer>) -> BindingSettings {
+    BindingSettings {
+        handler: Arc::new(mover.clone()),
+        condition: Default::default(),
+        deadline: MOVE_DEADLINE,
+        grants: EffectGrants::default(),
+        deduplicate: None,
+        crash_guard: None,
+        limit: None,
+        observer,
     }
 }

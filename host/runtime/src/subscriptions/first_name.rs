@@ -2,6 +2,7 @@
 //! [`pumphouse_contract::scopes`] explains why that isn't always its current name.
 
 use pumphouse_config::{Config, Subscription};
+use pumphouse_contract::names::ALL_TENANTS;
 use pumphouse_contract::scopes::{ScopeOwner, ScopeRecord, Scopes, first_name};
 use pumphouse_contract::store::StoreError;
 
@@ -26,6 +27,15 @@ pub(super) async fn of_states(
     let tenant = &subscription.tenant;
     let has_states = |it: &Subscription| it.tenant == *tenant && it.bindings.len() > 1;
     find(scopes, config, subscription, &format!("{tenant}/*"), has_states).await
+}
+
+/// Like [`of_marks`], for the queue that a shared subscription has in each tenant's backlog.
+pub(super) async fn of_queue(
+    scopes: &dyn Scopes,
+    config: &Config,
+    subscription: &Subscription,
+) -> Result<String, StoreError> {
+    find(scopes, config, subscription, &format!("{ALL_TENANTS}/"), |it| it.shared.is_some()).await
 }
 
 /// `writes` selects the subscriptions that write to one of the handler's scopes. Any other one may

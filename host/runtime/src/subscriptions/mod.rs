@@ -7,6 +7,7 @@ pub(crate) mod depths;
 pub(crate) mod factory;
 mod first_name;
 pub(crate) mod membership;
+pub(crate) mod mover;
 pub(crate) mod pauses;
 pub(crate) mod registry;
 mod samples;

@@ -95,6 +95,14 @@ impl KnownPauses {
         self.overrides.insert(subscription.to_owned(), is_paused.then_some(by));
     }
 
+    /// Sets who has paused a subscription of a tenant on a plan, whose row has its pauses.
+    pub(crate) fn set_of_plan_tenant(&mut self, subscription: &str, paused_by: Option<Actor>) {
+        match paused_by {
+            Some(by) => self.overrides.insert(subscription.to_owned(), Some(by)),
+            None => self.overrides.remove(subscription),
+        };
+    }
+
     /// Records that the store has confirmed a pause or a resume that this host wrote.
     pub(crate) fn record_own_write(&mut self, subscription: &str, written: StoredPause) {
         self.own_writes += 1;

@@ -5,9 +5,11 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use pumphouse_config::Subscription;
 use pumphouse_contract::Outgoing;
+use pumphouse_contract::names::{split_tenant_subscription, tenant_of};
 use pumphouse_contract::ports::{
     Actor, BoxFuture, EffectiveConcurrency, EffectiveHandler, EffectiveLimits, EffectiveTenant,
     PublishError, QueuedMessage, Queues, SubscriptionStatus, Subscriptions, UnreadQueue,
@@ -32,7 +34,10 @@ pub(crate) struct Registry {
     /// The subscriptions that a reload has replaced or removed. Each stays in this list until it
     /// has settled its messages.
     retired: Arc<Mutex<Vec<Arc<SubscriptionState>>>>,
+    /// The configuration of the file.
     active: Mutex<Arc<ActiveConfig>>,
+    /// That of each awake tenant on a plan.
+    awake: Mutex<BTreeMap<String, Arc<ActiveConfig>>>,
     /// The digest of the last file that was accepted, even if it changed nothing.
     config_digest: Mutex<String>,
     /// Why the last reload failed.
@@ -62,6 +67,7 @@ impl Registry {
             config_digest: Mutex::new(active.config.digest.clone()),
             shutdown_timeout: active.config.host.shutdown_timeout,
             active: Mutex::new(active),
+            awake: Mutex::default(),
             reload_error: Mutex::default(),
             stored_pauses,
             pauses: Mutex::new(pauses),
@@ -73,6 +79,54 @@ impl Registry {
 
     pub(crate) fn active(&self) -> Arc<ActiveConfig> {
         self.active.lock().clone()
+    }
+
+    /// The configuration that has a tenant: its own if it is awake on a plan, or else the file's.
+    pub(crate) fn active_of(&self, tenant: &str) -> Arc<ActiveConfig> {
+        let awake = self.awake.lock().get(tenant).cloned();
+        awake.unwrap_or_else(|| self.active())
+    }
+
+    /// Like [`Self::active_of`], for the name of a subscription.
+    pub(crate) fn active_with(&self, subscription: &str) -> Arc<ActiveConfig> {
+        self.active_of(split_tenant_subscription(subscription).map_or("", |(_, tenant)| tenant))
+    }
+
+    /// The configuration of the file, followed by those of the awake tenants.
+    pub(crate) fn all_active(&self) -> Vec<Arc<ActiveConfig>> {
+        let file = self.active();
+        [file].into_iter().chain(self.awake.lock().values().cloned()).collect()
+    }
+
+    /// The configuration that has `tenant`, or all if none is given.
+    pub(crate) fn active_for(&self, tenant: Option<&str>) -> Vec<Arc<ActiveConfig>> {
+        tenant.map_or_else(|| self.all_active(), |tenant| vec![self.active_of(tenant)])
+    }
+
+    pub(crate) fn add_awake(&self, tenant: &str, active: Arc<ActiveConfig>) {
+        self.awake.lock().insert(tenant.to_owned(), active);
+    }
+
+    /// Removes an awake tenant with its subscriptions, and returns those.
+    pub(crate) fn remove_awake(&self, tenant: &str) -> Vec<Arc<SubscriptionState>> {
+        let Some(active) = self.awake.lock().remove(tenant) else { return Vec::new() };
+        let states = active.config.subscriptions.iter().filter_map(|it| self.get(&it.name));
+        let states = Vec::from_iter(states);
+        for state in &states {
+            self.remove(state.name());
+            self.pauses.lock().set_of_plan_tenant(state.name(), None);
+        }
+        states
+    }
+
+    /// Applies the pause that the row of a tenant on a plan has for one of its subscriptions.
+    pub(crate) fn set_paused_on_plan(&self, subscription: &str, paused_by: Option<Actor>) {
+        let mut pauses = self.pauses.lock();
+        let was_paused = pauses.is_paused(subscription);
+        pauses.set_of_plan_tenant(subscription, paused_by);
+        if pauses.is_paused(subscription) != was_paused {
+            self.set_paused_here(subscription, !was_paused);
+        }
     }
 
     pub(crate) fn set_active(&self, active: Arc<ActiveConfig>) {
@@ -160,6 +214,14 @@ impl Registry {
         self.subscriptions.lock().values().cloned().collect()
     }
 
+    /// Like [`Self::all`], but only those of `tenant`, if given.
+    pub(crate) fn all_of(&self, tenant: Option<&str>) -> Vec<Arc<SubscriptionState>> {
+        let subscriptions = self.subscriptions.lock();
+        let own =
+            subscriptions.values().filter(|it| tenant.is_none_or(|name| it.config.tenant == name));
+        own.cloned().collect()
+    }
+
     /// All subscriptions, followed by those that still finish their messages after a reload.
     pub(crate) fn all_with_retired(&self) -> Vec<Arc<SubscriptionState>> {
         let subscriptions = self.subscriptions.lock();
@@ -234,9 +296,9 @@ impl Registry {
     }
 
     /// The depth of each subscription's source, without a request to any broker.
-    pub(crate) fn last_depths(&self) -> BTreeMap<String, u64> {
-        let mut depths = depths::of_embedded_sources(&self.active());
-        let measured = self.all().into_iter();
+    pub(crate) fn last_depths(&self, tenant: Option<&str>) -> BTreeMap<String, u64> {
+        let mut depths = depths::of_embedded_sources(&self.active(), tenant);
+        let measured = self.all_of(tenant).into_iter();
         depths.extend(measured.filter_map(|it| Some((it.name().to_owned(), it.source_depth()?))));
         depths
     }
@@ -260,22 +322,13 @@ impl Registry {
 
 impl Subscriptions for Registry {
     fn list(&self) -> Vec<SubscriptionStatus> {
-        let mut by_name = BTreeMap::<String, SubscriptionStatus>::new();
-        for subscription in self.all_with_retired() {
-            let status = subscription.status();
-            match by_name.entry(status.name.clone()) {
-                Entry::Vacant(entry) => {
-                    entry.insert(status);
-                }
-                Entry::Occupied(entry) => {
-                    let current = entry.into_mut();
-                    current.in_flight += status.in_flight;
-                    current.oldest_in_progress =
-                        current.oldest_in_progress.max(status.oldest_in_progress);
-                }
-            }
-        }
-        by_name.into_values().collect()
+        statuses(self.all_with_retired())
+    }
+
+    fn list_of(&self, tenant: &str) -> Vec<SubscriptionStatus> {
+        let mut own = self.all_of(Some(tenant));
+        own.extend(self.retired.lock().iter().filter(|it| it.config.tenant == tenant).cloned());
+        statuses(own)
     }
 
     fn rejected_configuration(&self) -> Option<String> {
@@ -283,11 +336,18 @@ impl Subscriptions for Registry {
     }
 
     fn depths<'a>(&'a self, tenant: Option<&'a str>) -> BoxFuture<'a, BTreeMap<String, u64>> {
-        Box::pin(async move { depths::of_sources(&self.active(), tenant).await })
+        Box::pin(async move {
+            let all = self.active_for(tenant);
+            let depths = join_all(all.iter().map(|active| depths::of_sources(active, tenant)));
+            depths.await.into_iter().flatten().collect()
+        })
     }
 
-    fn warnings(&self) -> BTreeMap<String, Vec<String>> {
-        self.all().iter().map(|state| (state.name().to_owned(), state.warnings())).collect()
+    fn warnings(&self, tenant: Option<&str>) -> BTreeMap<String, Vec<String>> {
+        self.all_of(tenant)
+            .iter()
+            .map(|state| (state.name().to_owned(), state.warnings()))
+            .collect()
     }
 
     fn unread_queues(&self) -> Vec<UnreadQueue> {
@@ -347,15 +407,16 @@ impl Subscriptions for Registry {
 
 impl EffectiveLimits for Registry {
     fn tenant(&self, name: &str) -> Option<EffectiveTenant> {
-        self.active().config.effective_tenant(name)
+        self.active_of(name).config.effective_tenant(name)
     }
 
     fn handler(&self, name: &str) -> Option<EffectiveHandler> {
-        self.active().config.effective_handler(name)
+        self.active_of(tenant_of(name)).config.effective_handler(name)
     }
 
-    fn concurrency(&self) -> BTreeMap<String, EffectiveConcurrency> {
-        self.active().config.effective_concurrency()
+    fn concurrency(&self, tenant: Option<&str>) -> BTreeMap<String, EffectiveConcurrency> {
+        let all = self.active_for(tenant).into_iter();
+        all.flat_map(|active| active.config.effective_concurrency(tenant)).collect()
     }
 }
 
@@ -375,4 +436,24 @@ impl Queues for Registry {
     ) -> BoxFuture<'a, Result<Vec<QueuedMessage>, PublishError>> {
         Box::pin(async move { self.queues(queue)?.peek(queue, max).await })
     }
+}
+
+/// The status of each name. A retired subscription adds its messages to its replacement's.
+fn statuses(subscriptions: Vec<Arc<SubscriptionState>>) -> Vec<SubscriptionStatus> {
+    let mut by_name = BTreeMap::<String, SubscriptionStatus>::new();
+    for subscription in subscriptions {
+        let status = subscription.status();
+        match by_name.entry(status.name.clone()) {
+            Entry::Vacant(entry) => {
+                entry.insert(status);
+            }
+            Entry::Occupied(entry) => {
+                let current = entry.into_mut();
+                current.in_flight += status.in_flight;
+                current.oldest_in_progress =
+                    current.oldest_in_progress.max(status.oldest_in_progress);
+            }
+        }
+    }
+    by_name.into_values().collect()
 }

@@ -18,6 +18,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::active::ActiveConfig;
 use super::factory::{Assembler, Databases, FirstNames, PumpFactory};
+use super::mover::Mover;
 use super::subscription::SubscriptionState;
 use super::{depths, first_name, validation};
 use crate::connections::open::{OpenAttempt, try_open, with_broker_info};
@@ -41,12 +42,16 @@ const DATABASE_TIMEOUT: Duration = Duration::from_secs(30);
 impl PumpFactory {
     /// Starts these subscriptions in the background. Each replaces the subscription with the same
     /// name, and keeps trying to start until it succeeds or is stopped.
-    pub(crate) fn start_all(self: &Arc<Self>, attempts: Vec<OpenAttempt>) {
+    pub(crate) fn start_all(
+        self: &Arc<Self>,
+        active: &Arc<ActiveConfig>,
+        attempts: Vec<OpenAttempt>,
+    ) {
         for attempt in attempts {
             let starter = Starter {
                 state: self.registry.insert(&attempt.subscription),
                 factory: self.clone(),
-                active: self.registry.active(),
+                active: active.clone(),
             };
             tokio::spawn(starter.run(attempt));
         }
@@ -68,29 +73,45 @@ struct Starter {
 // Methods that wait return `None` if the subscription is stopped meanwhile.
 impl Starter {
     async fn run(self, first_attempt: OpenAttempt) -> Option<()> {
-        let databases = self.databases()?;
+        let is_shared = self.state.config.shared.is_some();
+        let databases = if is_shared { Databases::new() } else { self.databases()? };
 
         let result = self.state.stopping.run_until_cancelled(first_attempt.result()).await?;
         let endpoints = self.wait_for_broker(result).await?;
-        validation::spawn(&self.state, &self.active, &endpoints);
+        // A backlog has no settings that could change, and its tenant has no metrics.
+        let reads_backlog = self.state.config.source.endpoint.connection.is_backlog();
+        if !reads_backlog {
+            validation::spawn(&self.state, &self.active, &endpoints);
+        }
         depths::spawn_for_source(&self.state, &self.active);
         self.wait_for_pauses().await?;
         for (handler, database) in &databases {
             self.wait_for_database(handler, database.as_ref()).await?;
         }
         let first_names = self.wait_for_first_names(&databases).await?;
-        tokio::select! {
-            biased;
-            ready = self.wait_for_handlers() => ready?,
-            () = self.prioritize_if_messages_wait() => {}
-        }
-        let routing = self.state.stopping.run_until_cancelled(self.routing()).await??;
-        self.warn_if_uncounted(&endpoints);
+        let mover = if is_shared {
+            Some(self.wait_for_mover().await?)
+        } else {
+            tokio::select! {
+                biased;
+                ready = self.wait_for_handlers() => ready?,
+                () = self.prioritize_if_messages_wait() => {}
+            }
+            self.warn_if_uncounted(&endpoints);
+            None
+        };
+        let routing = if is_shared || reads_backlog {
+            Routing::default()
+        } else {
+            self.state.stopping.run_until_cancelled(self.routing()).await??
+        };
 
         let Self { state, factory, active } = &self;
-        depths::spawn(state, &endpoints, active, &factory.metrics, &factory.indexed_depths);
+        if !reads_backlog {
+            depths::spawn(state, &endpoints, active, &factory.metrics, &factory.indexed_depths);
+        }
 
-        let assembler = Assembler { state, factory, active, databases, first_names };
+        let assembler = Assembler { state, factory, active, databases, first_names, mover };
         let mut parts = assembler.assemble(endpoints, routing)?;
         if let Some(customize) = &self.factory.customize {
             customize(&mut parts);
@@ -157,6 +178,19 @@ impl Starter {
             names.insert(handler.clone(), self.wait_for_store(find).await?);
         }
         Some(names)
+    }
+
+    /// Waits until the store says which queues a shared subscription fills.
+    async fn wait_for_mover(&self) -> Option<Mover> {
+        let Self { state, factory, active } = self;
+        let queues = self.wait_for_store(|| active.queue_names(&*factory.store.scopes)).await?;
+        Some(Mover::start(
+            &active.config,
+            (&state.config, &state.config.shared.as_ref()?.route),
+            queues.get(self.name())?.clone(),
+            factory.store.backlogs.clone(),
+            factory.on_moved.get()?.clone(),
+        ))
     }
 
     /// Repeats a request until it succeeds.

@@ -5,14 +5,13 @@
 use std::time::Duration;
 
 use futures_util::future::{join as join_both, join3};
-use pumphouse_admin::{HostReport, Reports};
 use pumphouse_contract::store::StoreError;
 use pumphouse_store::cluster::Cluster;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::services::Services;
-use crate::services::report::own_report;
+use crate::services::report::{of_other_hosts, own_report};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 const REPORTS_INTERVAL: Duration = Duration::from_secs(2);
@@ -28,7 +27,7 @@ pub(crate) async fn join(services: &Services) {
 /// Sends an extra heartbeat, so that the other hosts see this host's current configuration.
 pub(crate) async fn report_now(services: &Services) -> Result<(), StoreError> {
     let Some(cluster) = services.store.cluster.as_deref() else { return Ok(()) };
-    services.membership.heartbeat(cluster, || own_report(services)).await.map(drop)
+    services.membership.heartbeat(cluster, || own_report(services, None)).await.map(drop)
 }
 
 /// Runs until `stop` is cancelled, and then tells the store that this host has left. Does nothing
@@ -53,8 +52,7 @@ async fn follow_other_hosts(cluster: &dyn Cluster, services: &Services) {
     let Services { membership, registry, .. } = services;
     loop {
         sleep(REPORTS_INTERVAL).await;
-        let (error, request) = (membership.store_error(), cluster.other_hosts());
-        let reports = Reports::collect(HostReport::default, error, Some(request)).await;
+        let reports = of_other_hosts(cluster, services).await;
 
         for subscription in registry.all() {
             if let Some(pump) = subscription.pump() {
@@ -72,7 +70,7 @@ async fn follow_other_hosts(cluster: &dyn Cluster, services: &Services) {
 async fn exchange(cluster: &dyn Cluster, is_joining: bool, services: &Services) {
     let Services { membership, registry, .. } = services;
     let report = || {
-        let mut report = own_report(services);
+        let mut report = own_report(services, None);
         report.is_joining = is_joining;
         report
     };

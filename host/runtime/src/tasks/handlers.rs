@@ -25,7 +25,8 @@ pub(crate) async fn follow_store(services: Services) {
         // `host.secrets_key` can list several keys, and the first is the current one. Encrypt the
         // stored secrets again with that key, but stop after the first success. Two hosts that list
         // the keys in different orders would otherwise undo each other's work forever.
-        has_current_key = has_current_key || data.secrets.encrypt_with_current_key().await.is_ok();
+        has_current_key = has_current_key
+            || data.secrets.encrypt_with_current_key(&*services.store.signups).await.is_ok();
         sleep(STORE_INTERVAL).await;
 
         let result = data.refresh().await;
@@ -43,8 +44,12 @@ pub(crate) async fn follow_store(services: Services) {
 pub(crate) async fn follow_files(registry: Arc<Registry>) {
     loop {
         sleep(FILE_INTERVAL).await;
-        let active = registry.active();
-        let reread = move || active.handlers.values().for_each(|handler| handler.reread_files());
+        let all = registry.all_active();
+        let reread = move || {
+            all.iter()
+                .flat_map(|it| it.handlers.values())
+                .for_each(|handler| handler.reread_files());
+        };
         let _ = spawn_blocking(reread).await;
     }
 }

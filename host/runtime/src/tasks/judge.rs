@@ -1,11 +1,13 @@
 //! Promotes canaries and rolls them back. Every host judges each canary, using the successes and
 //! failures that all hosts have counted. The store accepts only the first host's verdict.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use pumphouse_admin::{Author, Rollout};
+use pumphouse_admin::{Author, Reports, Rollout};
 use pumphouse_contract::canary::{CanaryCounts, Verdict, verdict};
-use pumphouse_store::versions::{ChangeError, ChangeRequest, HandlerChange, Snapshot};
+use pumphouse_contract::names::tenant_of;
+use pumphouse_store::versions::{ChangeError, ChangeRequest, HandlerChange};
 use tokio::time::sleep;
 
 use crate::handlers::ManagedHandler;
@@ -22,22 +24,27 @@ const AUTHOR: &str = "automatic";
 pub(crate) async fn judge_canaries(services: Services) {
     loop {
         sleep(INTERVAL).await;
-        if has_canary(&services) {
-            judge_all(&services).await;
+        let tenants = tenants_with_canaries(&services);
+        if tenants.is_empty() {
+            continue;
+        }
+
+        let reports = report::of_all_hosts(&services).await;
+        for tenant in tenants {
+            judge_all(&services, tenant, &reports).await;
         }
     }
 }
 
-fn has_canary(services: &Services) -> bool {
-    let active = services.registry.active();
-    let mut uploads = active.handlers.values().filter_map(|handler| handler.uploads.as_ref());
-    uploads.any(|uploads| uploads.canary_status().is_some())
+fn tenants_with_canaries(services: &Services) -> BTreeSet<String> {
+    let all = services.registry.all_active();
+    let handlers = all.iter().flat_map(|active| &active.handlers);
+    handlers.filter(|(_, it)| it.has_canary()).map(|(name, _)| tenant_of(name).to_owned()).collect()
 }
 
 /// If the store fails, the next round tries again.
-async fn judge_all(services: &Services) {
-    let Ok(Snapshot { value: states, .. }) = services.store.versions.list().await else { return };
-    let reports = report::of_all_hosts(services).await;
+async fn judge_all(services: &Services, tenant: String, reports: &Reports) {
+    let Ok(states) = services.store.versions.list_of(tenant).await else { return };
 
     for (name, desired) in states.into_iter().filter(|(_, it)| it.canary.is_some()) {
         let Some(handler) = services.handler(&name) else { continue };
@@ -46,11 +53,11 @@ async fn judge_all(services: &Services) {
         // deployment. A restart loses the counts, and the canary may have caused the restart. So
         // after a restart, the canary must run for its minimum time again.
         let age = uploads.known_for(desired.number);
-        let rollout = Rollout::new(&name, desired, &reports);
+        let rollout = Rollout::new(&name, desired, reports);
 
         // `deploy` has checked that the canary is safe, but a reload or a restart may have changed
         // the configuration since.
-        let safety = check_canary_is_safe(&services.registry.active().config, &name);
+        let safety = check_canary_is_safe(&services.active_with(&name).config, &name);
         let change = match safety {
             Ok(()) => judge(&rollout, age),
             Err(why) => {

@@ -18,14 +18,14 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Call this before the subscriptions start, so that a restart doesn't lift a used-up quota.
 pub(crate) async fn load(Services { metering, registry, .. }: &Services) {
-    metering.collect(&registry.active().config);
+    metering.collect(&registry.active());
     // After a failure, `run` tries again.
     let _ = timeout(STORE_TIMEOUT, metering.read_months()).await;
 }
 
 /// Runs until `stop` is cancelled, and then saves the remaining usage.
 pub(crate) async fn run(services: Services, stop: CancellationToken) {
-    let collect = || services.metering.collect(&services.registry.active().config);
+    let collect = || services.metering.collect(&services.registry.active());
     // A separate loop, so that a store that hangs doesn't move usage to the next day.
     let collecting = async {
         loop {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_admin::{RemovalError, RemovalResult, Reports, TenantLifecycle};
-use pumphouse_contract::names::tenant_of;
+use pumphouse_contract::names::{ALL_TENANTS, tenant_of};
 use pumphouse_contract::store::StoreError;
 use pumphouse_store::tenants::Suspension;
 use pumphouse_store::tokens::Token;
@@ -20,6 +20,7 @@ use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
 use super::{cluster, handler_removal};
+use crate::services::erasure::erase_messages;
 use crate::services::{Services, report};
 use crate::state_folder::last_known::LastKnownFile;
 
@@ -27,7 +28,6 @@ use crate::state_folder::last_known::LastKnownFile;
 const INTERVAL: Duration = Duration::from_secs(2);
 /// How long a start or a reload waits for the store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
-const ERASED_PER_REQUEST: usize = 1_000;
 
 type Names = BTreeSet<String>;
 
@@ -83,6 +83,7 @@ impl TenantRemoval {
         let mut own = self.last_known.read(|known| known.own_tenants.clone());
         if own != configured {
             tenant_data.refresh_records_and_secrets().await?;
+            self.suspend_taken_names(&configured - &own).await?;
         }
 
         tenant_data.records.apply_resets(sandbox).await;
@@ -97,6 +98,22 @@ impl TenantRemoval {
         }
         handler_removal::reconcile(&self.services, &self.last_known, &histories).await?;
         self.services.update_handlers();
+        Ok(())
+    }
+
+    /// Suspends those of the file's new tenants whose names are signed up for a plan. A start and a
+    /// reload refuse such a file, but only if the store answers them.
+    async fn suspend_taken_names(&self, new: Names) -> Result<(), StoreError> {
+        let records = &self.services.tenant_data.records;
+        for signup in self.services.store.signups.get(Vec::from_iter(new)).await? {
+            if records.suspension(&signup.name).is_none() {
+                records.replace_suspension(&signup.name, None, Some(Suspension::Removed)).await?;
+                tracing::error!(
+                    tenant = signup.name,
+                    "tenant in the file is also on a plan; remove it from the file"
+                );
+            }
+        }
         Ok(())
     }
 
@@ -128,7 +145,7 @@ impl TenantRemoval {
         with_data: &Names,
     ) -> Result<bool, StoreError> {
         let (store, records) = (&self.services.store, &self.services.tenant_data.records);
-        let with_tokens = tenants_of(store.tokens.list().await?.into_iter().map(|it| it.name));
+        let with_tokens = Names::from_iter(store.tokens.tenants_without_plan().await?);
 
         let mut others = &with_tokens | with_data;
         others.extend(records.suspended_tenants());
@@ -173,29 +190,24 @@ impl TenantRemoval {
         let mut tenants =
             tenants_of(handlers.chain(self.services.tenant_data.handlers_with_values()));
 
-        let depths = self.services.store.queues.depths().await?;
-        tenants.extend(depths.iter().map(|depth| unsent::tenant_of(&depth.queue).to_owned()));
-        Ok(tenants)
-    }
-
-    /// Returns whether the tenant's queues in the store had any messages.
-    async fn empty_queues(&self, tenant: &str) -> Result<bool, StoreError> {
-        let queues = &self.services.store.queues;
-        let mut position = 0;
-        loop {
-            let page = queues.page(tenant.to_owned(), position, ERASED_PER_REQUEST).await?;
-            let Some(last) = page.last() else { return Ok(position > 0) };
-            position = last.position;
-            let ids = page.into_iter().map(|queued| queued.message.id).collect();
-            queues.remove(tenant.to_owned(), ids).await?;
+        let store = &self.services.store;
+        let depths = store.queues.depths().await?;
+        let mut with_queues =
+            Names::from_iter(depths.iter().map(|it| unsent::tenant_of(&it.queue).to_owned()));
+        with_queues.retain(|tenant| tenant != ALL_TENANTS && !tenants.contains(tenant));
+        if !with_queues.is_empty() {
+            for signup in store.signups.get(Vec::from_iter(with_queues.clone())).await? {
+                with_queues.remove(&signup.name);
+            }
         }
+        tenants.extend(with_queues);
+        Ok(tenants)
     }
 
     /// Returns whether the tenant had any tokens.
     async fn revoke_tokens(&self, tenant: &str) -> Result<bool, StoreError> {
         let store = &self.services.store.tokens;
-        let mut tokens = store.list().await?;
-        tokens.retain(|token| tenant_of(&token.name) == tenant);
+        let tokens = store.list_of(tenant.to_owned()).await?;
 
         for Token { name, .. } in &tokens {
             if store.remove(name).await? {
@@ -216,11 +228,7 @@ impl TenantRemoval {
     /// ends halfway, the suspension then still protects the remaining data.
     async fn erase_data(&self, tenant: &str) -> Result<bool, StoreError> {
         let Services { store, tenant_data, sandbox, .. } = &self.services;
-        let had_lines = store.logs.erase_tenant(tenant.to_owned()).await?;
-        let had_unsent = self.empty_queues(&unsent::owner_name(tenant)).await?;
-        let had_queues = self.empty_queues(tenant).await? || had_unsent;
-        let had_letters = store.dead_letters.erase_tenant(tenant.to_owned()).await?;
-        store.dead_letters.erase_deleted().await?;
+        let had_messages = erase_messages(&self.services, tenant).await?;
         let had_usage = store.usage.erase_tenant(tenant.to_owned()).await?;
 
         // A concurrent `reconcile` could suspend the tenant again.
@@ -230,8 +238,7 @@ impl TenantRemoval {
         let had_histories = tenant_data.histories.erase_tenant(tenant).await?;
         let had_secrets = tenant_data.secrets.erase_tenant(tenant).await?;
         self.end_suspension(tenant).await?;
-        let had_messages = had_queues || had_letters;
-        Ok(had_lines || had_messages || had_usage || had_tokens || had_histories || had_secrets)
+        Ok(had_messages || had_usage || had_tokens || had_histories || had_secrets)
     }
 
     async fn end_suspension(&self, tenant: &str) -> Result<(), StoreError> {

@@ -25,6 +25,8 @@ pub(crate) struct CodeAndSettings {
 
 pub(crate) struct KnownHistories {
     store: Arc<dyn Versions>,
+    /// The tenant on a plan whose data this is. `None` stands for all tenants in files.
+    only: Option<String>,
     last_known: Arc<LastKnownFile>,
     generation: Generation,
     known: Mutex<Known>,
@@ -40,12 +42,14 @@ struct Known {
 impl KnownHistories {
     pub(super) fn new(
         store: Arc<dyn Versions>,
+        only: Option<&str>,
         last_known: &Arc<LastKnownFile>,
         generation: &Generation,
     ) -> Self {
         let missing = Missing::new(last_known.read(|known| known.handlers_with_settings.clone()));
         Self {
             store,
+            only: only.map(str::to_owned),
             last_known: last_known.clone(),
             generation: generation.clone(),
             known: Mutex::new(Known { handlers: BTreeMap::new(), missing }),
@@ -103,15 +107,22 @@ impl KnownHistories {
         Ok(())
     }
 
+    async fn list(&self) -> Result<BTreeMap<String, DesiredState>, StoreError> {
+        match &self.only {
+            Some(tenant) => self.store.list_of(tenant.clone()).await,
+            None => Ok(self.store.list().await?.value),
+        }
+    }
+
     /// Reads the current code and settings of every handler. Returns the same `Arc` as before for a
     /// handler that hasn't changed, because `is_same` compares the pointers.
     async fn read_all(&self) -> Result<BTreeMap<String, Arc<CodeAndSettings>>, StoreError> {
-        let states = self.store.list().await?.value;
+        let states = self.list().await?;
         let known = self.known.lock().handlers.clone();
 
         let mut handlers = BTreeMap::new();
         for (name, old) in &known {
-            if !states.contains_key(name) && !old.settings.is_empty() {
+            if self.only.is_none() && !states.contains_key(name) && !old.settings.is_empty() {
                 self.restore_lost(name, &old.settings).await?;
                 handlers.insert(name.clone(), old.clone());
             }
@@ -150,7 +161,7 @@ impl KnownHistories {
             Err(error) => error,
         };
         // If this request fails too, the problem is the whole store, and not this one history.
-        self.store.list().await?;
+        self.list().await?;
 
         let problem = Some(format!("can't read the tenant's settings: {}", error.text));
         Ok(old.cloned().unwrap_or_else(|| {

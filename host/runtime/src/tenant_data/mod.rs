@@ -3,6 +3,9 @@
 //!
 //! If the store fails, the host keeps using its copy. If the store loses something, the host writes
 //! its copy back. See ADR 49.
+//!
+//! One copy has all tenants in files. Each awake tenant on a plan has a separate one, which is never
+//! written back, because the tenant may have been erased.
 
 mod document;
 mod histories;
@@ -21,6 +24,8 @@ use pumphouse_config::Config;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::store::StoreError;
 use pumphouse_store::Store;
+use pumphouse_store::signups::{Signup, SignupState};
+use pumphouse_store::tenants::{Suspension, TenantRecord};
 
 pub(crate) use self::document::{DecryptedSecrets, Document, Entry};
 pub(crate) use self::histories::CodeAndSettings;
@@ -29,9 +34,9 @@ pub(crate) use self::key::SecretId;
 use self::key::SecretsKey;
 use self::records::KnownRecords;
 use self::secrets::KnownSecrets;
-use crate::state_folder::last_known::LastKnownFile;
+use crate::state_folder::last_known::{LastKnown, LastKnownFile};
 
-/// The data of all tenants, as far as this host knows.
+/// The data of all tenants in files, or of one on a plan, as far as this host knows.
 pub(crate) struct TenantData {
     pub(crate) records: KnownRecords,
     pub(crate) secrets: KnownSecrets,
@@ -70,15 +75,51 @@ impl TenantData {
         let key = config.host.secrets_key.as_ref().map(SecretsKey::read).transpose()?;
         let generation = Generation::default();
         let data = Self {
-            records: KnownRecords::new(store.tenants.clone(), last_known, &generation),
-            secrets: KnownSecrets::new(store.secrets.clone(), key, last_known, &generation),
-            histories: KnownHistories::new(store.versions.clone(), last_known, &generation),
+            records: KnownRecords::new(store.tenants.clone(), None, last_known, &generation),
+            secrets: KnownSecrets::new(
+                store.secrets.clone(),
+                None,
+                key.map(Arc::new),
+                last_known,
+                &generation,
+            ),
+            histories: KnownHistories::new(store.versions.clone(), None, last_known, &generation),
             generation,
         };
 
         if let Err(error) = data.refresh().await {
             tracing::warn!(%error, "tenants' settings and secrets not readable");
         }
+        Ok(data)
+    }
+
+    /// Reads the data of a tenant on a plan. Its record never changes, because the host loads the
+    /// tenant again instead.
+    pub(crate) async fn load_signup(
+        &self,
+        store: &Store,
+        signup: &Signup,
+    ) -> Result<Self, StoreError> {
+        let record = TenantRecord {
+            suspension: (signup.state != SignupState::Active).then_some(Suspension::ByOperator),
+            reset_id: Some(signup.reset_id),
+            id: signup.id,
+        };
+        let tenant_records = [(signup.name.clone(), record)].into();
+        let known = Arc::new(LastKnownFile::in_memory(LastKnown {
+            tenant_records,
+            ..LastKnown::default()
+        }));
+
+        let (only, key, generation) =
+            (Some(&*signup.name), self.secrets.key(), Generation::default());
+        let data = Self {
+            records: KnownRecords::new(store.tenants.clone(), only, &known, &generation),
+            secrets: KnownSecrets::new(store.secrets.clone(), only, key, &known, &generation),
+            histories: KnownHistories::new(store.versions.clone(), only, &known, &generation),
+            generation,
+        };
+        data.refresh().await?;
         Ok(data)
     }
 
@@ -91,7 +132,7 @@ impl TenantData {
     pub(crate) fn of(&self, handler: &str) -> HandlerData {
         let tenant = tenant_of(handler);
         let suspension =
-            self.records.suspension(tenant).map(|_| TenantSuspended(tenant).to_string());
+            self.records.suspension(tenant).map(|why| TenantSuspended(tenant, why).to_string());
         let (desired, missing_settings) = self.histories.of(handler);
         let (secrets, missing_secrets) = self.secrets.of(handler);
 

@@ -17,6 +17,8 @@ use crate::state_folder::last_known::LastKnownFile;
 /// [`LastKnownFile`].
 pub(crate) struct KnownRecords {
     store: Arc<dyn TenantRecords>,
+    /// The tenant on a plan whose data this is. `None` stands for all tenants in files.
+    only: Option<String>,
     last_known: Arc<LastKnownFile>,
     generation: Generation,
     /// Locked while the store is read, so that an older answer can't replace a newer one.
@@ -29,11 +31,13 @@ pub(crate) struct KnownRecords {
 impl KnownRecords {
     pub(super) fn new(
         store: Arc<dyn TenantRecords>,
+        only: Option<&str>,
         last_known: &Arc<LastKnownFile>,
         generation: &Generation,
     ) -> Self {
         Self {
             store,
+            only: only.map(str::to_owned),
             last_known: last_known.clone(),
             generation: generation.clone(),
             refreshing: Mutex::default(),
@@ -46,6 +50,9 @@ impl KnownRecords {
     }
 
     pub(super) async fn refresh(&self) -> Result<(), StoreError> {
+        if self.only.is_some() {
+            return Ok(());
+        }
         let _refreshing = self.refreshing.lock().await;
         let (known, mut stored) = (self.all(), self.store.list().await?);
 

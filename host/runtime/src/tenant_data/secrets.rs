@@ -9,6 +9,7 @@ use pumphouse_config::Config;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::store::StoreError;
 use pumphouse_store::secrets::{Secrets, StoredSecrets};
+use pumphouse_store::signups::{MAX_SIGNUPS, SignupQuery, Signups};
 
 use super::Generation;
 use super::document::{DAMAGED, DecryptedSecrets, Document};
@@ -24,7 +25,9 @@ const MAX_ATTEMPTS: usize = 20;
 
 pub(crate) struct KnownSecrets {
     store: Arc<dyn Secrets>,
-    key: Option<SecretsKey>,
+    /// The tenant on a plan whose data this is. `None` stands for all tenants in files.
+    only: Option<String>,
+    key: Option<Arc<SecretsKey>>,
     last_known: Arc<LastKnownFile>,
     generation: Generation,
     known: Mutex<Known>,
@@ -41,19 +44,25 @@ struct Known {
 impl KnownSecrets {
     pub(super) fn new(
         store: Arc<dyn Secrets>,
-        key: Option<SecretsKey>,
+        only: Option<&str>,
+        key: Option<Arc<SecretsKey>>,
         last_known: &Arc<LastKnownFile>,
         generation: &Generation,
     ) -> Self {
         let missing = Missing::new(last_known.read(|known| known.handlers_with_secrets.clone()));
         Self {
             store,
+            only: only.map(str::to_owned),
             key,
             last_known: last_known.clone(),
             generation: generation.clone(),
             known: Mutex::new(Known { handlers: BTreeMap::new(), missing }),
             refreshing: tokio::sync::Mutex::default(),
         }
+    }
+
+    pub(super) fn key(&self) -> Option<Arc<SecretsKey>> {
+        self.key.clone()
     }
 
     /// A handler's secrets. If some are missing, also returns the reason why the handler must wait.
@@ -72,6 +81,11 @@ impl KnownSecrets {
         with_secrets.map(|(name, _)| name).chain(known.missing.handlers()).cloned().collect()
     }
 
+    /// Whether one of the tenant's handlers has secrets.
+    pub(crate) fn has_tenant(&self, tenant: &str) -> bool {
+        self.handlers().iter().any(|handler| tenant_of(handler) == tenant)
+    }
+
     pub(super) fn record_failure(&self, error: &StoreError) {
         self.known.lock().missing.record_failure(error);
     }
@@ -79,8 +93,14 @@ impl KnownSecrets {
     /// Reads the documents that have changed.
     pub(super) async fn refresh(&self) -> Result<(), StoreError> {
         let _refreshing = self.refreshing.lock().await;
-        let revisions = self.store.revisions().await?;
-        self.restore_lost(&revisions).await?;
+        let revisions = match &self.only {
+            Some(tenant) => self.store.revisions_of(tenant.clone()).await?,
+            None => {
+                let revisions = self.store.revisions().await?;
+                self.restore_lost(&revisions).await?;
+                revisions
+            }
+        };
 
         let outdated = self.known.lock().outdated(&revisions);
         let mut changes = Vec::new();
@@ -130,7 +150,7 @@ impl KnownSecrets {
     }
 
     pub(crate) fn decrypt(&self, handler: &str, document: &Document) -> DecryptedSecrets {
-        DecryptedSecrets::decrypt(handler, document, self.key.as_ref())
+        DecryptedSecrets::decrypt(handler, document, self.key.as_deref())
     }
 }
 
@@ -237,13 +257,22 @@ impl KnownSecrets {
 
     /// Finds the secrets that were encrypted with an earlier key, and encrypts them with the
     /// current key. Fails only if the store fails.
-    pub(crate) async fn encrypt_with_current_key(&self) -> Result<(), ValueError> {
+    pub(crate) async fn encrypt_with_current_key(
+        &self,
+        signups: &dyn Signups,
+    ) -> Result<(), ValueError> {
         let Some(key) = self.key.as_ref().filter(|key| key.has_earlier_keys()) else {
             return Ok(());
         };
 
+        let mut handlers = Vec::from_iter(self.store.revisions().await?.into_keys());
+        let query = SignupQuery { limit: MAX_SIGNUPS as usize, ..SignupQuery::default() };
+        for signup in signups.list(query).await? {
+            handlers.extend(self.store.revisions_of(signup.name).await?.into_keys());
+        }
+
         let mut is_complete = true;
-        for handler in self.store.revisions().await?.into_keys() {
+        for handler in handlers {
             match self.edit(&handler, |document| encrypt_again(key, &handler, document)).await {
                 Ok(()) => {}
                 Err(error @ ValueError::Store(_)) => return Err(error),

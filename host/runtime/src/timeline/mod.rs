@@ -18,6 +18,7 @@ use std::time::Duration;
 use futures_util::future::join;
 use parking_lot::Mutex;
 use pumphouse_admin::{TimelineChart, TimelinePort};
+use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{SubscriptionStatus, Subscriptions, Version};
 use pumphouse_contract::store::{StoreError, StoreResult};
 use pumphouse_store::timeline::{Figures, Timeline};
@@ -61,6 +62,11 @@ impl HostTimeline {
         }
     }
 
+    /// Drops a tenant's figures that aren't in the store yet.
+    pub(crate) fn erase_tenant(&self, tenant: &str) {
+        self.recorder.lock().erase_tenant(tenant);
+    }
+
     pub(crate) fn rates(&self) -> BTreeMap<String, f64> {
         self.rates.lock().per_second()
     }
@@ -100,12 +106,14 @@ impl HostTimeline {
         registry: &Registry,
         reported: &mut BTreeMap<String, String>,
     ) -> Result<(), StoreError> {
-        let active = registry.active();
-        let changes = active.handlers.iter().filter_map(|(name, handler)| {
-            let version = handler.loaded.current()?;
-            let is_known = reported.get(name).is_some_and(|digest| digest == version.digest());
-            (!is_known).then(|| (name.clone(), version.digest().to_owned()))
-        });
+        let all = registry.all_active();
+        reported.retain(|name, _| registry.active_of(tenant_of(name)).handlers.contains_key(name));
+        let changes =
+            all.iter().flat_map(|active| &active.handlers).filter_map(|(name, handler)| {
+                let version = handler.loaded.current()?;
+                let is_known = reported.get(name).is_some_and(|digest| digest == version.digest());
+                (!is_known).then(|| (name.clone(), version.digest().to_owned()))
+            });
         let changes: BTreeMap<_, _> = changes.collect();
 
         if !changes.is_empty() {
@@ -151,11 +159,11 @@ pub(crate) async fn run(
 
 /// The last known depth (number of messages) of each source whose broker reports one.
 fn read_sources(registry: &Registry) -> Sources {
-    let (active, depths) = (registry.active(), registry.last_depths());
+    let (active, depths) = (registry.all_active(), registry.last_depths(None));
     let in_flight: BTreeMap<_, _> =
         registry.list().into_iter().map(|it| (it.name, it.in_flight as u64)).collect();
 
-    let subscriptions = active.config.subscriptions.iter();
+    let subscriptions = active.iter().flat_map(|active| &active.config.subscriptions);
     let sources = subscriptions.filter_map(|subscription| {
         let (name, source) = (&subscription.name, &subscription.source);
         let depth = depths.get(name).copied();
@@ -197,8 +205,8 @@ impl TimelineApi {
 }
 
 impl TimelinePort for TimelineApi {
-    fn last_depths(&self) -> BTreeMap<String, u64> {
-        self.registry.last_depths()
+    fn last_depths(&self, tenant: Option<&str>) -> BTreeMap<String, u64> {
+        self.registry.last_depths(tenant)
     }
 
     fn chart<'a>(

@@ -84,6 +84,13 @@ impl Recorder {
         self.counts.entry(key).or_default().add(counts);
     }
 
+    pub(super) fn erase_tenant(&mut self, tenant: &str) {
+        self.counts.retain(|key, _| key.tenant != tenant);
+        for rows in self.unconfirmed.values_mut() {
+            rows.retain(|row| tenant_of(&row.series) != tenant);
+        }
+    }
+
     pub(super) fn is_minute_over(&self) -> bool {
         self.next_minute().is_some()
     }

@@ -10,6 +10,7 @@ use pumphouse_e2e::{Host, Response, Signal, TIMEOUT, TestEnv, request, run};
 use serde_json::{Value, json};
 
 use crate::common::{Broker, RECEIVE_FAILED, RECOVERY_TIMEOUT, block_on, new_env};
+pub(crate) use crate::plans::a_shared_source_feeds_each_tenant_separately;
 
 /// Lists these tests for one broker.
 macro_rules! tests_on {
@@ -26,6 +27,7 @@ macro_rules! tests_on {
             a_rehearsal_accepts_our_own_queues_and_reports_an_outage,
             publish_works_without_a_host,
             a_tenants_test_message_reaches_its_handler,
+            a_shared_source_feeds_each_tenant_separately,
             message_bodies_are_never_logged
         )
     };

@@ -18,6 +18,7 @@ mod kafka;
 mod lambda;
 mod lifecycle;
 mod pgmq;
+mod plans;
 mod postgres_sign_in;
 mod pubsub;
 mod rabbitmq;
@@ -65,6 +66,7 @@ fn main() -> std::process::ExitCode {
                 a_rehearsal_accepts_our_own_queues_and_reports_an_outage,
                 publish_works_without_a_host,
                 a_tenants_test_message_reaches_its_handler,
+                a_shared_source_feeds_each_tenant_separately,
                 message_bodies_are_never_logged
             ),
             // The tests of RabbitMQ's crate already cover silent and idle connections.
@@ -78,6 +80,7 @@ fn main() -> std::process::ExitCode {
                 a_rehearsal_accepts_our_own_queues_and_reports_an_outage,
                 publish_works_without_a_host,
                 a_tenants_test_message_reaches_its_handler,
+                a_shared_source_feeds_each_tenant_separately,
                 message_bodies_are_never_logged
             ),
             // The tests of Kafka's crate already cover silent connections, and a test in `kafka.rs`
@@ -91,9 +94,11 @@ fn main() -> std::process::ExitCode {
                 a_rehearsal_accepts_our_own_queues_and_reports_an_outage,
                 publish_works_without_a_host,
                 a_tenants_test_message_reaches_its_handler,
+                a_shared_source_feeds_each_tenant_separately,
                 message_bodies_are_never_logged
             ),
             hosts::TESTS,
+            plans::TESTS,
             versions::TESTS,
             rocketmq::TESTS,
             pubsub::TESTS,

@@ -83,6 +83,7 @@ fn main() -> std::process::ExitCode {
             tenants::limits::TESTS,
             admin_api::tls::TESTS,
             tenants::tokens::TESTS,
+            tenants::plans::TESTS,
             tenants::usage::TESTS,
             #[cfg(feature = "cloud")]
             watch::traces::TESTS,

@@ -18,7 +18,7 @@ impl Selected<'_> {
         let Filter { subscription, handler, group, .. } = self.filter.clone();
 
         if let Some(name) = &subscription
-            && let Err(error) = find_subscription(&self.client.local_status()?, name)
+            && let Err(error) = find_subscription(&self.client.local_status_with(name)?, name)
             && !self
                 .is_in_index(&Filter { subscription: Some(name.clone()), ..Filter::default() })?
         {

@@ -2,6 +2,7 @@
 
 pub(crate) mod data;
 pub(crate) mod limits;
+pub(crate) mod plans;
 pub(crate) mod sandbox;
 pub(crate) mod test_messages;
 pub(crate) mod tokens;

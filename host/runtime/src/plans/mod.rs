@@ -1,0 +1,187 @@
+//! Runs the tenants on plans. See ADR 132.
+//!
+//! Such a tenant is a row in the store, and costs a host nothing while it *sleeps*. A request or a
+//! due message *wakes* it: the host derives a configuration for it from its plan, and runs that like
+//! the file's. Only the host that has *leased* the tenant gives it messages.
+//!
+//! `awake.rs` has the life of one awake tenant, and `scheduler.rs` decides which tenants are awake.
+//! `signups.rs` adds, changes and erases tenants, and `catalog.rs` shows the sleeping ones to the
+//! dead-letter jobs.
+
+mod awake;
+pub(crate) mod catalog;
+pub(crate) mod scheduler;
+pub(crate) mod signups;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use pumphouse_contract::store::StoreError;
+use pumphouse_store::signups::Signup;
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
+
+pub(crate) use self::awake::RequestGuard;
+use self::awake::{Awake, Stop};
+use crate::error::run_blocking;
+use crate::services::Services;
+
+/// The folder with the awake tenants' components, in the state folder. No tenant can have its name.
+const FOLDER: &str = "components/.awake";
+
+/// The tenants on plans that this host has loaded.
+pub(crate) struct Plans {
+    services: Services,
+    /// Identifies this start of the host in the leases.
+    host: i64,
+    folder: PathBuf,
+    tenants: Mutex<Tenants>,
+    /// Makes the scheduler look for tenants to lease.
+    has_work: Notify,
+    /// Ends the tenants' tasks.
+    pub(crate) dropped: CancellationToken,
+}
+
+#[derive(Default)]
+struct Tenants {
+    awake: BTreeMap<String, Arc<Awake>>,
+    /// Those that are going to sleep, and finish their calls first. One may be awake again already.
+    stopping: Vec<Arc<Awake>>,
+    /// Counts the changes of the plans.
+    generation: u64,
+}
+
+impl Plans {
+    /// Call this before the subscriptions start.
+    pub(crate) async fn new(services: Services) -> Arc<Self> {
+        let folder = services.registry.active().config.host.state.join(FOLDER);
+        let left_by_crash = folder.clone();
+        let _ = run_blocking(|| std::fs::remove_dir_all(left_by_crash)).await;
+
+        let plans = Arc::new(Self {
+            services,
+            host: rand::random(),
+            folder,
+            tenants: Mutex::default(),
+            has_work: Notify::new(),
+            dropped: CancellationToken::new(),
+        });
+        let weak = Arc::downgrade(&plans);
+        plans.services.pumps.on_moved.get_or_init(|| {
+            Arc::new(move |tenants| weak.upgrade().iter().for_each(|it| it.notify(tenants)))
+        });
+        plans
+    }
+
+    /// Reports that these tenants have new messages.
+    fn notify(&self, names: &[&str]) {
+        let tenants = self.tenants.lock();
+        for name in names {
+            match tenants.awake.get(*name).filter(|tenant| tenant.is_leased()) {
+                Some(tenant) => tenant.signals.notify(),
+                None => self.has_work.notify_one(),
+            }
+        }
+    }
+
+    pub(crate) async fn find(&self, name: &str) -> Result<Option<Signup>, StoreError> {
+        // The store refuses some texts that no tenant can be called.
+        if !pumphouse_contract::names::is_name(name) || self.is_in_file(name) {
+            return Ok(None);
+        }
+        Ok(self.services.store.signups.get(vec![name.to_owned()]).await?.pop())
+    }
+
+    fn is_in_file(&self, name: &str) -> bool {
+        self.services.registry.active().config.tenants.contains_key(name)
+    }
+
+    /// Loads a tenant for a request, if `is_wanted` accepts it. `None` otherwise, or if this host
+    /// can't run such a tenant.
+    pub(crate) async fn wake(
+        self: &Arc<Self>,
+        name: &str,
+        is_wanted: impl Fn(&Signup) -> bool,
+    ) -> Result<Option<RequestGuard>, StoreError> {
+        loop {
+            let known = self.tenants.lock().awake.get(name).map(|tenant| tenant.signup());
+            let signup = match known.filter(&is_wanted) {
+                Some(signup) => Some(signup),
+                None => self.find(name).await?.filter(&is_wanted),
+            };
+            let Some(guard) = signup.and_then(|it| self.load(it, Awake::begin_request)) else {
+                return Ok(None);
+            };
+            // Otherwise the tenant was changed while it was being loaded.
+            if guard.wait_until_loaded().await? {
+                return Ok(Some(guard));
+            }
+        }
+    }
+
+    /// Starts to load a tenant, unless it is awake as it should be. Calls `then` before anything can
+    /// put it to sleep again. `None` if this host can't run the tenant.
+    fn load<T>(self: &Arc<Self>, signup: Signup, then: impl FnOnce(&Arc<Awake>) -> T) -> Option<T> {
+        let mut tenants = self.tenants.lock();
+        if let Some(tenant) = tenants.awake.get(&signup.name).cloned() {
+            if tenant.can_follow(&signup) {
+                return Some(then(&tenant));
+            }
+            self.stop_locked(&mut tenants, &tenant, Stop::for_change(Some(&signup)));
+        }
+
+        let tenant = Awake::start(self, signup)?;
+        tenants.awake.insert(tenant.name.clone(), tenant.clone());
+        Some(then(&tenant))
+    }
+
+    /// Applies what the store has just said about an awake tenant.
+    fn follow(&self, tenant: &Arc<Awake>, signup: Option<Signup>) {
+        match signup {
+            Some(signup) if tenant.can_follow(&signup) => tenant.follow(signup),
+            signup => self.stop(tenant, Stop::for_change(signup.as_ref())),
+        }
+    }
+
+    fn stop(&self, tenant: &Arc<Awake>, why: Stop) {
+        self.stop_locked(&mut self.tenants.lock(), tenant, why);
+    }
+
+    fn stop_locked(&self, tenants: &mut Tenants, tenant: &Arc<Awake>, why: Stop) {
+        let is_current = tenants.awake.get(&tenant.name).is_some_and(|it| Arc::ptr_eq(it, tenant));
+        if is_current {
+            // A request has begun since the scheduler looked.
+            if why != Stop::Changed && why != Stop::Erased && tenant.has_requests() {
+                return;
+            }
+            tenants.awake.remove(&tenant.name);
+            tenants.stopping.push(tenant.clone());
+        }
+        tenant.stop(&self.services, why, is_current);
+    }
+
+    /// The tenants that are awake or going to sleep.
+    fn all(&self) -> Vec<Arc<Awake>> {
+        let Tenants { awake, stopping, .. } = &*self.tenants.lock();
+        awake.values().chain(stopping).cloned().collect()
+    }
+
+    fn generation(&self) -> u64 {
+        self.tenants.lock().generation
+    }
+
+    /// Puts all tenants to sleep, so that they wake with the plans of a new configuration.
+    pub(crate) fn restart_all(&self) {
+        self.tenants.lock().generation += 1;
+        self.all().iter().for_each(|tenant| self.stop(tenant, Stop::Changed));
+    }
+
+    /// Puts all tenants to sleep, and waits until other hosts can lease them.
+    pub(crate) async fn close(&self) {
+        self.restart_all();
+        join_all(self.all().iter().map(|tenant| tenant.released.cancelled())).await;
+    }
+}
