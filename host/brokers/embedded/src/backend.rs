@@ -10,7 +10,7 @@ use pumphouse_contract::{Clock, Lease, Timestamp};
 
 use crate::disk::Disk;
 use crate::error::StorageError;
-use crate::queue::index::{Entry, PeekedMessage, TakenMessage};
+use crate::queue::index::{Entry, Index, PeekedMessage, TakenMessage};
 use crate::queue::settle::{self, SettleResult};
 use crate::queue::{NewMessage, Queue, QueueMap};
 use crate::quota::Quota;
@@ -149,6 +149,15 @@ impl Backend {
             settle::confirm(index, &results, now);
             Ok(results)
         })
+    }
+
+    /// Deletes all messages of a queue, and returns their number.
+    pub(crate) async fn purge(&self, queue: Arc<Queue>) -> Result<usize, StorageError> {
+        self.ensure_open()?;
+        match &self.disk {
+            Some(disk) => disk.purge(queue).await,
+            None => Ok(queue.update(Index::purge)),
+        }
     }
 
     pub(crate) async fn peek(

@@ -75,6 +75,9 @@ pub enum StorageError {
     /// it.
     #[error("broker file {0} failed and is unavailable until the host is restarted: {1}")]
     Failed(Arc<str>, Arc<str>),
+    /// The queue can't be purged at this moment.
+    #[error("the queue is in use")]
+    QueueInUse,
     /// The broker is closed.
     #[error("the broker is closed")]
     Closed,
@@ -83,6 +86,6 @@ pub enum StorageError {
 impl StorageError {
     /// Whether the operation can succeed once there is more space.
     pub(crate) fn is_full(&self) -> bool {
-        !matches!(self, Self::Failed(..) | Self::Closed)
+        !matches!(self, Self::Failed(..) | Self::QueueInUse | Self::Closed)
     }
 }

@@ -174,6 +174,14 @@ impl Queues for EmbeddedQueues {
             }
         })
     }
+
+    fn purge<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<usize, PublishError>> {
+        Box::pin(async move {
+            let missing = || PublishError::Missing(name.to_owned(), NO_SUCH_QUEUE.into());
+            let purged = self.0.purge(self.0.queues.get(name).ok_or_else(missing)?).await;
+            purged.map_err(|error| PublishError::Unavailable(name.to_owned(), error.to_string()))
+        })
+    }
 }
 
 /// The first messages that fit into [`MAX_PEEK_BYTES`], but at least one.

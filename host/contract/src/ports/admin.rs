@@ -264,4 +264,11 @@ pub trait Queues: Send + Sync {
         queue: &'a str,
         max: usize,
     ) -> BoxFuture<'a, Result<Vec<QueuedMessage>, PublishError>>;
+
+    /// Deletes all messages of a queue, including leased and delayed ones, and returns their number.
+    /// Also forgets the queue's recent deduplication ids.
+    ///
+    /// # Errors
+    /// The queue doesn't exist or is in use, or the disk has failed. Nothing was deleted.
+    fn purge<'a>(&'a self, queue: &'a str) -> BoxFuture<'a, Result<usize, PublishError>>;
 }

@@ -87,6 +87,13 @@ impl KnownPauses {
         }
     }
 
+    /// Call this for a subscription that is new in the configuration. Erasing a tenant resumes its
+    /// subscriptions, which must not override `paused` or `run --paused` for a later one with the
+    /// same name.
+    pub(crate) fn forget_earlier_commands(&mut self, subscription: &str) {
+        self.changed_by_operator.remove(subscription);
+    }
+
     /// Records a pause or a resume on this host, before the store has it.
     pub(crate) fn set_locally(&mut self, subscription: &str, is_paused: bool, by: Actor) {
         if by == Actor::Operator {

@@ -17,6 +17,7 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::store::{StoreError, StoreResult};
 use pumphouse_store::cluster::Cluster;
 use pumphouse_store::pauses::{PauseState, Pauses};
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::active::ActiveConfig;
@@ -36,7 +37,9 @@ pub(crate) struct Registry {
     retired: Arc<Mutex<Vec<Arc<SubscriptionState>>>>,
     /// The configuration of the file.
     active: Mutex<Arc<ActiveConfig>>,
-    /// That of each awake tenant on a plan.
+    /// Notified when a reload has replaced `active`.
+    pub(crate) reloaded: Notify,
+    /// The configuration of each awake tenant on a plan.
     awake: Mutex<BTreeMap<String, Arc<ActiveConfig>>>,
     /// The digest of the last file that was accepted, even if it changed nothing.
     config_digest: Mutex<String>,
@@ -67,6 +70,7 @@ impl Registry {
             config_digest: Mutex::new(active.config.digest.clone()),
             shutdown_timeout: active.config.host.shutdown_timeout,
             active: Mutex::new(active),
+            reloaded: Notify::new(),
             awake: Mutex::default(),
             reload_error: Mutex::default(),
             stored_pauses,
@@ -132,6 +136,7 @@ impl Registry {
     pub(crate) fn set_active(&self, active: Arc<ActiveConfig>) {
         self.set_config_digest(active.config.digest.clone());
         *self.active.lock() = active;
+        self.reloaded.notify_one();
     }
 
     pub(crate) fn config_digest(&self) -> String {
@@ -148,6 +153,9 @@ impl Registry {
         let Subscription { name, paused, .. } = subscription;
         let mut pauses = self.pauses.lock();
         let mut subscriptions = self.subscriptions.lock();
+        if !subscriptions.contains_key(name) {
+            pauses.forget_earlier_commands(name);
+        }
         pauses.set_in_config(name, *paused);
         let is_paused = pauses.is_paused(name);
 
@@ -435,6 +443,10 @@ impl Queues for Registry {
         max: usize,
     ) -> BoxFuture<'a, Result<Vec<QueuedMessage>, PublishError>> {
         Box::pin(async move { self.queues(queue)?.peek(queue, max).await })
+    }
+
+    fn purge<'a>(&'a self, queue: &'a str) -> BoxFuture<'a, Result<usize, PublishError>> {
+        Box::pin(async move { self.queues(queue)?.purge(queue).await })
     }
 }
 

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use pumphouse_admin::{RemovalError, RemovalResult, Reports, TenantLifecycle};
 use pumphouse_contract::names::{ALL_TENANTS, tenant_of};
+use pumphouse_contract::ports::Subscriptions;
 use pumphouse_contract::store::StoreError;
 use pumphouse_store::tenants::Suspension;
 use pumphouse_store::tokens::Token;
@@ -20,7 +21,7 @@ use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
 use super::{cluster, handler_removal};
-use crate::services::erasure::erase_messages;
+use crate::services::erasure::{UsedNames, erase_messages};
 use crate::services::{Services, report};
 use crate::state_folder::last_known::LastKnownFile;
 
@@ -28,6 +29,10 @@ use crate::state_folder::last_known::LastKnownFile;
 const INTERVAL: Duration = Duration::from_secs(2);
 /// How long a start or a reload waits for the store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often a host looks for erasures in its copy of the tenants' records.
+const ERASURE_INTERVAL: Duration = Duration::from_millis(250);
+/// The time in which every host notices an erasure.
+const SETTLE_TIME: Duration = Duration::from_secs(2);
 
 type Names = BTreeSet<String>;
 
@@ -36,16 +41,70 @@ pub(crate) struct TenantRemoval {
     last_known: Arc<LastKnownFile>,
     /// Locked while suspensions are decided.
     deciding: Mutex<()>,
+    used_names: UsedNames,
+    /// The last seen id of each tenant that was ever erased. Each erasure changes it.
+    erased: parking_lot::Mutex<BTreeMap<String, i64>>,
 }
 
 impl TenantRemoval {
     pub(crate) fn new(services: Services, last_known: Arc<LastKnownFile>) -> Self {
-        Self { services, last_known, deciding: Mutex::default() }
+        let used_names = UsedNames::default();
+        used_names.add(&services.registry.active().config);
+        let (deciding, erased) = Default::default();
+        Self { services, last_known, deciding, used_names, erased }
     }
 
-    /// Never returns. The check is repeated because the last host that has a tenant can stop or die
-    /// at any time.
+    /// Never returns.
     pub(crate) async fn run(self: Arc<Self>) {
+        tokio::join!(
+            self.keep_reconciling(),
+            self.follow_reloads(),
+            self.keep_saving_names(),
+            self.follow_erasures(),
+        );
+    }
+
+    async fn follow_reloads(&self) {
+        let registry = &self.services.registry;
+        loop {
+            registry.reloaded.notified().await;
+            self.used_names.add(&registry.active().config);
+        }
+    }
+
+    /// Runs in the background, because subscriptions must be able to start without the store.
+    async fn keep_saving_names(&self) {
+        loop {
+            if let Err(error) = self.used_names.save(&self.services).await {
+                tracing::debug!(%error, "names of subscriptions and queues not saved");
+            }
+            sleep(INTERVAL).await;
+        }
+    }
+
+    async fn follow_erasures(&self) {
+        loop {
+            self.apply_erasures();
+            sleep(ERASURE_INTERVAL).await;
+        }
+    }
+
+    /// Drops what this host has in memory of the tenants that any host has newly erased.
+    fn apply_erasures(&self) {
+        let mut erased = self.erased.lock();
+        let new = self.last_known.read(|known| {
+            let records = known.tenant_records.iter();
+            let new = records.filter(|(name, it)| it.id != erased.get(*name).copied().unwrap_or(0));
+            Vec::from_iter(new.map(|(name, it)| (name.clone(), it.id)))
+        });
+        for (tenant, id) in new {
+            self.services.erase_activity(&tenant);
+            erased.insert(tenant, id);
+        }
+    }
+
+    /// The check is repeated because the last host that has a tenant can stop or die at any time.
+    async fn keep_reconciling(&self) {
         loop {
             sleep(INTERVAL).await;
             if let Err(error) = self.reconcile().await {
@@ -228,17 +287,34 @@ impl TenantRemoval {
     /// ends halfway, the suspension then still protects the remaining data.
     async fn erase_data(&self, tenant: &str) -> Result<bool, StoreError> {
         let Services { store, tenant_data, sandbox, .. } = &self.services;
-        let had_messages = erase_messages(&self.services, tenant).await?;
+        // A call that is still running could leave a log line or a dead letter behind.
+        let _ = timeout(STORE_TIMEOUT, self.wait_until_drained(tenant)).await;
+
+        // This gives the tenant a new id. The other hosts then drop their unwritten figures, which
+        // could otherwise reach the store after the charts are erased.
         let had_usage = store.usage.erase_tenant(tenant.to_owned()).await?;
+        if store.cluster.is_some() {
+            sleep(SETTLE_TIME).await;
+        }
+        let had_queues = self.used_names.erase(&self.services, tenant).await?;
+        let had_messages = erase_messages(&self.services, tenant).await? || had_queues;
 
         // A concurrent `reconcile` could suspend the tenant again.
         let _deciding = self.deciding.lock().await;
         tenant_data.records.reset(tenant, sandbox).await?;
+        self.apply_erasures();
         let had_tokens = self.revoke_tokens(tenant).await?;
         let had_histories = tenant_data.histories.erase_tenant(tenant).await?;
         let had_secrets = tenant_data.secrets.erase_tenant(tenant).await?;
         self.end_suspension(tenant).await?;
         Ok(had_messages || had_usage || had_tokens || had_histories || had_secrets)
+    }
+
+    /// Waits until a removed tenant's subscriptions have finished their calls on this host.
+    async fn wait_until_drained(&self, tenant: &str) {
+        while !self.services.registry.list_of(tenant).is_empty() {
+            sleep(ERASURE_INTERVAL).await;
+        }
     }
 
     async fn end_suspension(&self, tenant: &str) -> Result<(), StoreError> {

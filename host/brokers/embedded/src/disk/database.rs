@@ -416,6 +416,16 @@ impl Transaction<'_> {
         self.execute("DELETE FROM delivery WHERE seq = ?1", [to_sql(sequence)])
     }
 
+    /// Removes all messages and deduplication ids of a queue.
+    pub(super) fn purge(&self, queue: i64) -> rusqlite::Result<()> {
+        self.execute(
+            "DELETE FROM delivery WHERE seq IN (SELECT seq FROM message WHERE queue = ?1)",
+            [queue],
+        )?;
+        self.execute("DELETE FROM message WHERE queue = ?1", [queue])?;
+        self.execute("DELETE FROM recent WHERE queue = ?1", [queue])
+    }
+
     /// Asks for the removed messages to be erased from the files.
     pub(super) fn request_erasing(&mut self) {
         *self.needs_erasing = true;

@@ -25,7 +25,7 @@ use rusqlite::OptionalExtension;
 
 use crate::error::{BrokerError, StorageError};
 use crate::limits::MAX_PEEK_BYTES;
-use crate::queue::index::{Entry, PeekedMessage, TakenMessage};
+use crate::queue::index::{Entry, Index, PeekedMessage, TakenMessage};
 use crate::queue::settle::{self, SettleResult};
 use crate::queue::{NewMessage, Queue, QueueMap};
 use crate::quota::{Admission, Quota, QuotaGuard};
@@ -206,6 +206,26 @@ impl Disk {
                     Err(error) => settle::cancel(index, &mut results, &error),
                 });
                 Ok(results)
+            },
+        );
+        committed.await
+    }
+
+    pub(crate) async fn purge(&self, queue: Arc<Queue>) -> Result<usize, StorageError> {
+        let permit = self.writer.reserve().await?;
+        if !queue.update(Index::begin_purge) {
+            return Err(StorageError::QueueInUse);
+        }
+
+        let committed = permit.commit(
+            queue,
+            |queue, transaction| {
+                transaction.request_erasing();
+                transaction.purge(queue.id)
+            },
+            |queue, result| {
+                let result = result.map(|()| queue.update(Index::purge));
+                result.inspect_err(|_| queue.update(Index::cancel_purge))
             },
         );
         committed.await

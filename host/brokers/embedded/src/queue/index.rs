@@ -134,6 +134,8 @@ pub(crate) struct Index {
     timers: BTreeSet<(Mono, Sequence)>,
     /// Recent deduplication ids. Unused by the durable broker.
     pub(crate) dedup: DedupCache,
+    /// Whether the disk is deleting all messages. None can be taken meanwhile.
+    is_purging: bool,
 }
 
 impl Index {
@@ -238,6 +240,9 @@ impl Index {
     /// Reserves up to `max` messages and counts their delivery. Call [`Self::confirm_take`] or
     /// [`Self::cancel_take`] next.
     pub(crate) fn take(&mut self, max: usize, lease: Lease, now: Timestamp) -> Vec<TakenMessage> {
+        if self.is_purging {
+            return Vec::new();
+        }
         self.expire_timers(lease.received);
         let batch = self.ready.drain(..self.batch_size(max)).filter_map(|sequence| {
             let Item { entry, state } = self.items.get_mut(&sequence)?;
@@ -334,6 +339,22 @@ impl Index {
     /// key.
     pub(crate) fn release(&mut self, sequence: Sequence, until: Option<Mono>) {
         self.set_state(sequence, until.map_or(Availability::Ready, Availability::Delayed));
+    }
+
+    /// Reserves all messages for their deletion. Call [`Self::purge`] or [`Self::cancel_purge`] next.
+    /// Returns false if a message is being taken, because the disk may still have to read it.
+    pub(crate) fn begin_purge(&mut self) -> bool {
+        let is_busy = self.items.values().any(|item| item.state == Availability::Taken);
+        !is_busy && !std::mem::replace(&mut self.is_purging, true)
+    }
+
+    pub(crate) fn cancel_purge(&mut self) {
+        self.is_purging = false;
+    }
+
+    /// Removes all messages and deduplication ids. Returns the number of messages.
+    pub(crate) fn purge(&mut self) -> usize {
+        std::mem::take(self).len()
     }
 
     fn set_state(&mut self, sequence: Sequence, state: Availability) {

@@ -28,6 +28,7 @@ cases! {
     a_receipt_is_valid_for_one_settlement_within_the_lease
     a_receipt_from_another_queue_or_broker_is_invalid
     a_delay_above_the_maximum_is_refused
+    a_purge_deletes_all_messages_of_one_queue
     a_lease_above_the_maximum_is_refused
     depth_and_age_include_leased_and_delayed_messages
     messages_with_the_same_deduplication_id_are_stored_once
@@ -407,4 +408,29 @@ async fn s_6_huge_keys_keep_their_order_and_count_in_a_peek(mut queue: TestQueue
     let deliveries = queue.receive(3, Duration::ZERO, LONG).await;
     assert_eq!(bodies(&deliveries), ["a1", "b1"]);
     assert!(deliveries[0].message.ordering_key == Some(a));
+}
+
+async fn a_purge_deletes_all_messages_of_one_queue(mut queue: TestQueue) {
+    let with_id =
+        |body| Outgoing { deduplication_id: Some("d".into()), ..outgoing(Some("k"), body) };
+    queue.broker.create("other").await.unwrap();
+    queue.broker.publish("other", outgoing(None, "kept")).await.unwrap();
+    queue.sink.publish(with_id("leased")).await.unwrap();
+    let leased = queue.receive_one(LONG).await;
+    queue.publish(Some("k"), "behind").await;
+    queue.publish(None, "delayed").await;
+    queue.release(&queue.receive_one(LONG).await, LONG).await;
+    queue.publish(None, "ready").await;
+
+    assert_eq!(queue.broker.purge(QUEUE).await.unwrap(), 4);
+    assert_eq!(queue.settle(&leased, Action::Release(NOW)).await, Err(SettleFailure::Gone));
+    queue.sink.publish(with_id("new")).await.unwrap();
+    if queue.directory.is_some() {
+        queue = queue.reopen().await;
+    }
+
+    assert_eq!(queue.depth(), 1);
+    let new = queue.receive_one(LONG).await;
+    assert_eq!((body(&new), count(&new)), ("new", count(&leased)));
+    assert_eq!(queue.broker.peek("other", 9).await.unwrap().len(), 1);
 }

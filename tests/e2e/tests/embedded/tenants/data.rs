@@ -14,6 +14,7 @@ use crate::tenants::tokens::create_token;
 pumphouse_e2e::tests! {
     the_tokens_of_a_removed_tenant_never_work_again,
     a_later_tenant_gets_nothing_of_an_erased_one,
+    a_later_tenant_gets_no_pause_message_or_mark_of_an_erased_one,
     dead_letters_in_the_store_suspend_a_removed_tenant_until_they_are_erased,
     a_tenant_that_returns_waits_until_it_is_restored,
     a_handler_that_returns_waits_for_a_deployment_or_a_rollback,
@@ -121,6 +122,57 @@ fn a_later_tenant_gets_nothing_of_an_erased_one() {
     assert_eq!(has_data(), [false; 4]);
     let _ = deploy(&env, "version_one").ok();
     assert!(env.for_handler(HANDLER, &["rollback"]).stderr.contains("no earlier version"));
+}
+
+fn a_later_tenant_gets_no_pause_message_or_mark_of_an_erased_one() {
+    let subscription = |name: &str, tenant: &str| {
+        format!(
+            "\n[subscriptions.{name}]
+            handler = '{tenant}/work'
+            source.embedded.queue = '{name}'
+            paused = true"
+        )
+    };
+    let (beta, gamma) = (config(&["beta"]), config(&["gamma"]));
+    let acme =
+        config(&["acme"]) + "\ndeduplicate.key = 'header:key'" + &subscription("held", "acme");
+    let given_away = ["to-beta", "to-gamma"];
+    let env =
+        TestEnv::new(&(acme.clone() + &given_away.map(|it| subscription(it, "acme")).concat()));
+    let host = start(&env);
+    let erase = |tenant| run(&mut env.pumphouse(&["tenants", "erase", tenant]), "");
+    let handle_key = |done_so_far| {
+        let _ = deploy(&env, "conformance").ok();
+        env.publish_with("acme", &["--header", "key=k"], &done());
+        host.wait_until(TIMEOUT, "the call", || env.done_ids().len() > done_so_far);
+    };
+
+    handle_key(0);
+    env.publish_with("acme", &["--header", "key=other"], &reject());
+    host.wait_until(TIMEOUT, "the dead letter", || env.peek("acme-dead").len() == 1);
+    for name in ["acme", "held", "to-beta", "to-gamma"] {
+        let _ = run(&mut env.pumphouse(&["pause", name]), "").ok();
+        env.publish_with(name, &["--header", "key=waiting"], &done());
+    }
+
+    // `beta` still has one of the queues at the erasure. `gamma` has left, but isn't erased.
+    reload(&env, &host, &(gamma + &subscription("to-gamma", "gamma")));
+    let beta = beta + &subscription("to-beta", "beta");
+    reload(&env, &host, &beta);
+    let _ = erase("acme").ok();
+    let queues = ["acme", "acme-dead", "held", "to-beta", "to-gamma"];
+    assert_eq!(queues.map(|it| env.peek(it).len()), [0, 0, 0, 1, 1]);
+    assert_eq!(host.wait_for_line("queue of erased tenant kept").field("also_used_by"), "beta");
+    assert!(given_away.iter().all(|it| env.path("state/paused").join(it).exists()));
+
+    let _ = erase("gamma").ok();
+    assert!(env.peek("to-gamma").is_empty());
+
+    reload(&env, &host, &format!("{beta}\n{acme}"));
+    handle_key(1);
+    host.wait_until(TIMEOUT, "the file's pause", || {
+        host.status_of("subscriptions", "held")["condition"] == "paused"
+    });
 }
 
 fn dead_letters_in_the_store_suspend_a_removed_tenant_until_they_are_erased() {
