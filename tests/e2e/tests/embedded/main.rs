@@ -37,6 +37,7 @@ fn main() -> std::process::ExitCode {
             #[cfg(feature = "cloud")]
             guides::switch_over::TESTS,
             guides::consumers::TESTS,
+            guides::customers::TESTS,
             guides::background_work::TESTS,
             #[cfg(feature = "cloud")]
             guides::scheduled_work::TESTS,

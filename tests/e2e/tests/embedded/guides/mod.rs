@@ -5,6 +5,7 @@ pub(crate) mod background_work;
 #[cfg(feature = "cloud")]
 pub(crate) mod batches;
 pub(crate) mod consumers;
+pub(crate) mod customers;
 #[cfg(feature = "cloud")]
 pub(crate) mod packages;
 pub(crate) mod pages;
