@@ -16,6 +16,8 @@ const UNDER_LOAD: usize = 400;
 const KILLED: usize = 50;
 /// Number of orders that the tenant `acme` gets during each attack by the untrusted tenant.
 const ORDERS_PER_ATTEMPT: u64 = 25;
+/// The untrusted tenant's part of the shared subscription.
+const UNTRUSTED_SUBSCRIPTION: &str = "events@mallory";
 
 /// The file with a secret of the tenant `acme`, as the configuration names it.
 pub(crate) const SECRET_FILE: &str = "payment-key";
@@ -23,12 +25,16 @@ pub(crate) const SECRET_FILE: &str = "payment-key";
 pub(crate) fn all(host: &mut Host) -> Result<()> {
     title("starting the host with its durable broker");
     host.start()?;
-    println!("     ready: 2 tenants, 8 handlers; its log goes to {}", host.log().display());
+    println!(
+        "     ready: 1 tenant with 7 handlers, and 1 plan; its log goes to {}",
+        host.log().display()
+    );
     ack(host)?;
     pipeline(host)?;
     deferral(host)?;
     rejection(host)?;
     faults(host)?;
+    sign_up(host)?;
     untrusted_tenant(host)?;
     swap(host)?;
     kill(host)
@@ -36,6 +42,13 @@ pub(crate) fn all(host: &mut Host) -> Result<()> {
 
 fn title(text: &str) {
     println!("\n--   {text}");
+}
+
+/// Runs a command, and prints it with its output.
+fn show_command(host: &Host, verb: &str, arguments: &[&str]) -> Result<()> {
+    println!("     $ pumphouse {verb} {}", arguments.join(" "));
+    output(&mut host.command(verb, arguments))?.lines().for_each(|line| println!("     {line}"));
+    Ok(())
 }
 
 fn ack(host: &Host) -> Result<()> {
@@ -81,9 +94,7 @@ fn rejection(host: &Host) -> Result<()> {
     title("a message that is rejected: the host keeps it as a dead letter, without any setting");
     host.publish("orders", "not an order")?;
     host.wait_for("the message to be rejected", |host| Ok(host.peek("orders")?.is_empty()))?;
-    println!("     $ pumphouse dead-letters --subscription orders");
-    let summary = output(&mut host.command("dead-letters", &["--subscription", "orders"]))?;
-    summary.lines().for_each(|line| println!("     {line}"));
+    show_command(host, "dead-letters", &["--subscription", "orders"])?;
     show_metadata(&host.dead_letters("orders")?, "Unacceptable")
 }
 
@@ -111,11 +122,20 @@ fn faults(host: &Host) -> Result<()> {
     Ok(())
 }
 
+fn sign_up(host: &Host) -> Result<()> {
+    title("a customer signs up and deploys: no file changes, and no queue is created");
+    show_command(host, "tenants", &["add", "mallory", "--plan", "free"])?;
+    println!("     $ pumphouse deploy intruder.wasm --handler mallory/events");
+    host.upload("intruder.wasm", "mallory/events")?;
+    println!("     all customers share the queue events; this one gets what has customer=mallory");
+    Ok(())
+}
+
 fn untrusted_tenant(host: &Host) -> Result<()> {
     title("a tenant that nobody trusts: mallory's handler attacks, while acme handles its orders");
     let server = TcpListener::bind("127.0.0.1:0")?;
     let attempts = [
-        ("reads acme's secret", "secret payment_key".to_owned(), "grants.secrets"),
+        ("reads acme's secret", "secret payment_key".to_owned(), "no secret"),
         (
             "reads that secret's file",
             format!("file {}", host.path(SECRET_FILE).display()),
@@ -131,7 +151,7 @@ fn untrusted_tenant(host: &Host) -> Result<()> {
         println!("     it {goal}:");
         let order = "{\"id\":\"A-3\",\"quantity\":1}\n";
         host.publish_lines("orders", &order.repeat(ORDERS_PER_ATTEMPT as usize))?;
-        host.publish("intruder", &body)?;
+        host.publish_with(&["events", "--header", "customer=mallory"], &body)?;
 
         let refusal = wait_for_refusal(host, &body)?;
         println!("     refused: {refusal}");
@@ -153,10 +173,13 @@ fn untrusted_tenant(host: &Host) -> Result<()> {
 
 /// Returns the reason in the dead letter with this body.
 fn wait_for_refusal(host: &Host, body: &str) -> Result<String> {
-    host.wait_for("the attempt to end", |host| Ok(host.peek("intruder")?.is_empty()))?;
-    let dead_letters = host.peek("intruder-dead-letter")?;
-    let dead_letter = dead_letters.iter().find(|message| message["body"] == body);
-    Ok(header(dead_letter.context("the attempt succeeded")?, "rejectionMessage").to_owned())
+    let mut dead_letter = None;
+    host.wait_for("the attempt to end", |host| {
+        let dead_letters = host.dead_letters(UNTRUSTED_SUBSCRIPTION)?;
+        dead_letter = dead_letters.into_iter().find(|message| message["body"] == body);
+        Ok(dead_letter.is_some() || count(host, UNTRUSTED_SUBSCRIPTION, "handled")? > 0)
+    })?;
+    Ok(header(&dead_letter.context("the attempt succeeded")?, "rejectionMessage").to_owned())
 }
 
 /// One of a subscription's counters in the status.
