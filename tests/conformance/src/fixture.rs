@@ -313,7 +313,7 @@ impl Queues {
 }
 
 /// Adds the message's tag to its command.
-fn add_tag(command: &mut Value, tag: &str) {
+pub(crate) fn add_tag(command: &mut Value, tag: &str) {
     if let Some(command) = command.as_object_mut() {
         command.insert("tag".to_owned(), tag.into());
     }

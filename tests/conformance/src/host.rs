@@ -13,8 +13,11 @@ use anyhow::{Context, Result, anyhow, ensure};
 use pumphouse_broker_common::Brokers;
 use pumphouse_config::Config;
 use pumphouse_contract::Outgoing;
-use pumphouse_contract::ports::{Capabilities, Condition, Source, SubscriptionStatus};
+use pumphouse_contract::names::split_tenant_subscription;
+use pumphouse_contract::ports::{Actor, Capabilities, Condition, Source, SubscriptionStatus};
 use pumphouse_pump::Subscription;
+use pumphouse_store::Store;
+use pumphouse_store::signups::{Signup, SignupState, Signups};
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -25,11 +28,12 @@ use crate::faulty_broker::{Faults, FaultyBroker};
 use crate::fixture::{Queues, TIMEOUT, wait_until};
 use crate::logs::{self, Line};
 pub(crate) use crate::options::HostOptions;
+use crate::options::{PLAN, Plan};
 use crate::recorder::{Call, Calls, Events, RecordingHandler};
 use crate::retry::CountTooHigh;
 use crate::stalls::Stalls;
 use crate::workers::Workers;
-use crate::wrappers::{RecordingSource, SourceFaults};
+use crate::wrappers::{FaultyBacklogs, RecordingSource, SourceFaults};
 
 /// The time limit of a call in the sandbox. It replaces the configured deadline, which is tiny in
 /// cases with short leases, and would abort calls on a busy machine.
@@ -44,6 +48,7 @@ pub(crate) struct Host {
     pub(crate) source: Arc<RecordingSource>,
     pub(crate) faults: Arc<Faults>,
     pub(crate) workers: Arc<Workers>,
+    pub(crate) signups: Arc<dyn Signups>,
     queues: Queues,
     /// The number of lines that earlier hosts logged about the subscription.
     earlier_lines: usize,
@@ -67,6 +72,11 @@ impl Host {
         if let Some(states) = &options.binding_states {
             store.binding_states = states.clone();
         }
+        if let Some(plan) = &options.plan {
+            sign_up(&mut store, plan, &name).await?;
+        }
+        let signups = store.signups.clone();
+        let backlog_faults = options.plan.as_ref().map(|plan| plan.faults.clone());
 
         let source_faults = Arc::<SourceFaults>::default();
         if options.loses_first_response {
@@ -99,8 +109,10 @@ impl Host {
         let source =
             source.with_context(|| format!("not started: {:?}", runtime.subscriptions().list()))?;
         // `Recording::attach` sends the source just before the pump starts, so wait for the start.
+        // A pump whose store has refused a message has started, but is waiting again.
         let has_started = |status: &SubscriptionStatus| {
             !matches!(status.condition, Condition::Starting | Condition::Waiting)
+                || backlog_faults.as_ref().is_some_and(|it| it.refused.load(Ordering::SeqCst) > 0)
         };
         wait_until("the pump starts", || runtime.subscriptions().list().iter().all(has_started))
             .await?;
@@ -113,6 +125,7 @@ impl Host {
             source,
             faults,
             workers,
+            signups,
             queues: queues.clone(),
             earlier_lines,
             is_stopped: AtomicBool::new(false),
@@ -278,6 +291,29 @@ fn inject(queues: &Queues, fault: Fault, role: Role, times: usize, counter: &Ato
     }
 }
 
+/// Adds the plan's tenants and faults to the store.
+async fn sign_up(store: &mut Store, plan: &Plan, subscription: &str) -> Result<()> {
+    for (id, &name) in (1..).zip(plan.tenants) {
+        let pause = (plan.paused == Some(name)).then(|| (subscription.to_owned(), Actor::Tenant));
+        // With a random `reset_id`, each trial would compile the handler again.
+        let signup = Signup {
+            name: name.to_owned(),
+            id,
+            plan: PLAN.to_owned(),
+            state: SignupState::Active,
+            reset_id: 1,
+            revision: 1,
+            pauses: pause.into_iter().collect(),
+            backlog: 0,
+        };
+        store.signups.import(signup).await?;
+    }
+
+    let (inner, faults) = (store.backlogs.clone(), plan.faults.clone());
+    store.backlogs = Arc::new(FaultyBacklogs { inner, faults });
+    Ok(())
+}
+
 fn read_config(
     queues: &Queues,
     options: &HostOptions,
@@ -313,6 +349,9 @@ struct Recording {
 
 impl Recording {
     fn attach(&self, subscription: &mut Subscription) {
+        if split_tenant_subscription(&subscription.name).is_some() {
+            return self.record_calls(subscription);
+        }
         if *subscription.name != self.name {
             return;
         }
@@ -323,30 +362,37 @@ impl Recording {
             self.stalls.clone(),
         );
         subscription.source = source.clone();
-        let deadline = self.options.lease().deadline / self.options.bindings.len().max(1) as u32;
-        for binding in &mut subscription.bindings {
-            let (inner, calls) = (binding.handler.clone(), self.options.calls.clone());
-            binding.handler = Arc::new(RecordingHandler {
-                inner,
-                calls,
-                script: self.options.script,
-                workers: self.workers.clone(),
-            });
-            binding.observer = self.events.clone();
-            binding.deadline = deadline;
-        }
         subscription.observer = self.events.clone();
         subscription.limits.extend(self.options.limits.iter().cloned());
 
         // A configuration file can't set these times, and the defaults would make the cases slow.
         // Cases with batches keep the lease that the host has computed, because they test that
-        // lease (B-8).
-        if self.options.batch.is_none() {
-            subscription.settings.lease = self.options.lease();
+        // lease (B-8). A shared subscription keeps it too, and has no handler to record.
+        if self.options.plan.is_none() {
+            self.record_calls(subscription);
+            let bindings = self.options.bindings.len().max(1) as u32;
+            for binding in &mut subscription.bindings {
+                binding.deadline = self.options.lease().deadline / bindings;
+            }
+            if self.options.batch.is_none() {
+                subscription.settings.lease = self.options.lease();
+            }
         }
         subscription.settings.receive_wait = Duration::from_secs(1);
         subscription.settings.receive_margin = Duration::from_secs(10);
 
         let _ = self.started.send(source);
+    }
+
+    fn record_calls(&self, subscription: &mut Subscription) {
+        for binding in &mut subscription.bindings {
+            binding.handler = Arc::new(RecordingHandler {
+                inner: binding.handler.clone(),
+                calls: self.options.calls.clone(),
+                script: self.options.script,
+                workers: self.workers.clone(),
+            });
+            binding.observer = self.events.clone();
+        }
     }
 }

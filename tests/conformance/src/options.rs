@@ -15,6 +15,7 @@ use crate::configuration::Dispatch;
 use crate::fixture::Queues;
 use crate::recorder::{Calls, Script};
 use crate::shared::Guest;
+use crate::wrappers::BacklogFaults;
 
 const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
@@ -61,12 +62,28 @@ impl Binding {
     }
 }
 
+/// The header that names a message's tenant, in a shared subscription.
+pub(crate) const TENANT_HEADER: &str = "customer";
+pub(crate) const PLAN: &str = "basic";
+
+/// Makes the subscription shared, and signs its tenants up for a plan.
+#[derive(Clone)]
+pub(crate) struct Plan {
+    pub(crate) tenants: &'static [&'static str],
+    /// One of the tenants, which starts paused.
+    pub(crate) paused: Option<&'static str>,
+    /// `limits.backlog.messages`.
+    pub(crate) max_backlog: usize,
+    pub(crate) faults: Arc<BacklogFaults>,
+}
+
 /// The host settings that a case can change.
 #[derive(Clone)]
 pub(crate) struct HostOptions {
     /// The subscription's `handlers`. If this is empty, it has a single `handler`, which is named
     /// after the subscription.
     pub(crate) bindings: Vec<Binding>,
+    pub(crate) plan: Option<Plan>,
     /// The value of `unmatched`, which says what happens to a message that matches no handler.
     pub(crate) unmatched: Option<&'static str>,
     /// The value of `batch`. With batches, the trial's concurrency counts batches instead of
@@ -120,6 +137,7 @@ impl Default for HostOptions {
     fn default() -> Self {
         Self {
             bindings: Vec::new(),
+            plan: None,
             unmatched: None,
             batch: None,
             budget: -1,
@@ -212,6 +230,9 @@ impl HostOptions {
     }
 
     fn handler_key(&self, subscription: &str) -> String {
+        if self.plan.is_some() {
+            return format!("tenant = 'header:{TENANT_HEADER}'\nhandler = 'events'");
+        }
         if self.bindings.is_empty() {
             return format!("handler = 'test/{subscription}'");
         }
@@ -220,6 +241,13 @@ impl HostOptions {
     }
 
     fn handler_sections(&self, queues: &Queues) -> String {
+        if let Some(Plan { max_backlog, .. }) = &self.plan {
+            let component = self.guest.component();
+            return format!(
+                "[plans.{PLAN}]\nlimits.backlog.messages = {max_backlog}\n\
+                handlers.events = {{ component = {component:?}, limits.deadline = '60s' }}"
+            );
+        }
         if self.bindings.is_empty() {
             return self.handler_section(queues, &queues.subscription(self.reads));
         }

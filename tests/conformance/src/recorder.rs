@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::{Mutex, MutexGuard};
+use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{
     self, Batch, BatchCall, BoxFuture, Event, Handler, Observer, Version,
 };
@@ -168,7 +169,7 @@ impl Version for RecordingVersion {
                     batch.iter_mut().for_each(|it| calls.apply(script, &mut it.message));
                 }
                 let ended = inner.run_batch(batch).await;
-                workers.inspect();
+                workers.inspect(tenant_of(&name));
                 calls.end(indexes, ended.clone());
                 ended
             };

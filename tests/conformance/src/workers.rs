@@ -52,11 +52,11 @@ impl Workers {
         Ok(Self { sandbox, inspection: OnceLock::new() })
     }
 
-    /// Checks the worker's confinement once, and keeps the result. Call this at the end of a
-    /// handler call, while the worker still runs.
-    pub(crate) fn inspect(&self) {
+    /// Checks a worker's confinement once, and keeps the result. Call this at the end of one of the
+    /// tenant's calls, while its worker still runs.
+    pub(crate) fn inspect(&self, tenant: &str) {
         if Isolation::IS_SUPPORTED {
-            self.inspection.get_or_init(|| check_confinement(&self.sandbox));
+            self.inspection.get_or_init(|| check_confinement(&self.sandbox, tenant));
         }
     }
 
@@ -69,8 +69,9 @@ impl Workers {
     }
 }
 
-fn check_confinement(sandbox: &Sandbox) -> Result<()> {
-    let pids = Vec::from_iter(sandbox.tenants().into_iter().flat_map(|it| it.workers.processes));
+fn check_confinement(sandbox: &Sandbox, tenant: &str) -> Result<()> {
+    let status = sandbox.tenants().into_iter().filter(|it| it.name == tenant);
+    let pids = Vec::from_iter(status.flat_map(|it| it.workers.processes));
     let pid = pids.last().context("the host has no worker")?.to_string();
 
     // Landlock may be missing, because many kernels don't have it.

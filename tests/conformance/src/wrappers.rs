@@ -15,7 +15,11 @@ use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Depth, PublishError, ReceiveError, ReceiveRequest,
     SettleError, SettleFailure, Settlement, Sink, Source,
 };
+use pumphouse_contract::store::{StoreError, StoreResult};
 use pumphouse_contract::{Delivery, Message, Outgoing, Receipt, TextError};
+use pumphouse_store::backlogs::{
+    BacklogSettlement, Backlogs, ImportedMessage, Push, PushResult, Received, TenantQueue,
+};
 use tokio::time::{Instant, sleep};
 
 use crate::recorder::tag;
@@ -334,5 +338,57 @@ impl Sink for FaultySink {
 
     fn max_message_bytes(&self) -> Option<usize> {
         self.inner.max_message_bytes()
+    }
+}
+
+/// An outage of the store that only affects new messages for the backlogs.
+#[derive(Debug, Default)]
+pub(crate) struct BacklogFaults {
+    pub(crate) is_down: AtomicBool,
+    /// The number of writes that have failed.
+    pub(crate) refused: AtomicUsize,
+}
+
+pub(crate) struct FaultyBacklogs {
+    pub(crate) inner: Arc<dyn Backlogs>,
+    pub(crate) faults: Arc<BacklogFaults>,
+}
+
+impl Backlogs for FaultyBacklogs {
+    fn push(&self, push: Push) -> StoreResult<'_, Vec<PushResult>> {
+        if !self.faults.is_down.load(Ordering::SeqCst) {
+            return self.inner.push(push);
+        }
+        self.faults.refused.fetch_add(1, Ordering::SeqCst);
+        Box::pin(async { Err(StoreError { location: "test".into(), text: "on purpose".into() }) })
+    }
+
+    fn receive(
+        &self,
+        queue: TenantQueue,
+        max: usize,
+        lease: Duration,
+    ) -> StoreResult<'_, Vec<Received>> {
+        self.inner.receive(queue, max, lease)
+    }
+
+    fn settle(
+        &self,
+        queue: TenantQueue,
+        settlements: Vec<BacklogSettlement>,
+    ) -> StoreResult<'_, Vec<bool>> {
+        self.inner.settle(queue, settlements)
+    }
+
+    fn with_due_messages(&self, queues: Vec<TenantQueue>) -> StoreResult<'_, Vec<TenantQueue>> {
+        self.inner.with_due_messages(queues)
+    }
+
+    fn depth(&self, queue: TenantQueue) -> StoreResult<'_, Depth> {
+        self.inner.depth(queue)
+    }
+
+    fn import(&self, messages: Vec<ImportedMessage>) -> StoreResult<'_, ()> {
+        self.inner.import(messages)
     }
 }

@@ -20,6 +20,7 @@ mod deduplicating;
 mod failing;
 mod findings;
 mod jobs;
+mod moving;
 mod ordering;
 mod other_programs;
 mod publishing;
@@ -115,6 +116,7 @@ pub(crate) fn all() -> Vec<Case> {
         cost::CASES,
         crashes::CASES,
         jobs::CASES,
+        moving::CASES,
         ordering::CASES,
         other_programs::CASES,
         publishing::CASES,
