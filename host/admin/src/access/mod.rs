@@ -19,6 +19,8 @@ use parking_lot::Mutex;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::Actor;
+use pumphouse_store::signups::SignupState;
+use pumphouse_store::tenants::Suspension;
 use pumphouse_store::tokens::Token;
 use subtle::ConstantTimeEq;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -29,7 +31,7 @@ use crate::access::token_cache::{StoreUnavailable, TokenCache};
 use crate::http::response::{ApiError, ApiResult};
 use crate::http::stages::{Client, StageTracker};
 use crate::http::ui;
-use crate::ports::{AdminPorts, AwakeGuard};
+use crate::ports::{AdminPorts, AwakeGuard, TenantSuspended};
 
 /// Lets people and secret scanners recognize a token.
 pub(crate) const TOKEN_PREFIX: &str = "ph_";
@@ -102,6 +104,12 @@ impl Access {
         let is_in_file = || !ports.plans.is_loaded(tenant) && ports.limits.tenant(tenant).is_some();
         let is_active =
             awake.is_some() || (is_in_file() && !ports.tenant_lifecycle.is_suspended(tenant));
+        if !is_active
+            && ports.plans.find(tenant).await?.is_some_and(|it| it.state == SignupState::Suspended)
+        {
+            let error = TenantSuspended(tenant, Suspension::ByOperator).to_string();
+            return Err(ApiError(StatusCode::FORBIDDEN, error));
+        }
         Ok(is_active.then_some((token, awake)))
     }
 
@@ -123,7 +131,10 @@ impl Access {
     async fn wait_until_revoked(&self, secret: &str) {
         loop {
             sleep(token_cache::MAX_AGE).await;
-            if matches!(self.find_token(secret).await, Ok(None)) {
+            if matches!(
+                self.find_token(secret).await,
+                Ok(None) | Err(ApiError(StatusCode::FORBIDDEN, _))
+            ) {
                 return;
             }
         }

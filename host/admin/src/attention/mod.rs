@@ -54,6 +54,19 @@ pub(crate) fn find(
     items
 }
 
+/// One item for the sleeping tenants whose messages are blocked, which the status doesn't list.
+pub(crate) fn of_blocked_tenants(names: &[String]) -> Option<Item> {
+    let subject = match names {
+        [] => return None,
+        [only] => format!("tenant {only}"),
+        [first, ..] => format!("tenant {first}, like others,"),
+    };
+    let detail =
+        "its handler isn't deployed, is paused or doesn't start, or it has reached a monthly limit";
+    let item = warning("tenants", &subject, "has messages that can't be handled");
+    Some(item.detail(detail).command(&["tenants"]))
+}
+
 fn of_installation(status: &Status) -> Vec<Item> {
     let store = status.store_problem.iter().map(|problem| {
         error("store", "the shared store", "is unavailable, so only this host is shown")

@@ -22,6 +22,7 @@ impl From<RemovalError> for ApiError {
             | RemovalError::PlanMissingOn(_)
             | RemovalError::HasRemovedTenant
             | RemovalError::TooMany(_)
+            | RemovalError::SharedPause(_)
             | RemovalError::Erasing => StatusCode::CONFLICT,
             RemovalError::NoData | RemovalError::UnknownPlan(..) => StatusCode::NOT_FOUND,
             RemovalError::HostsUnknown | RemovalError::StillLoaded(_) | RemovalError::Store(_) => {

@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response};
 use pumphouse_contract::names::split_tenant_subscription;
 use pumphouse_contract::ports::Actor;
 use pumphouse_store::dead_letters::Filter;
+use pumphouse_store::signups::{SignupQuery, SignupState};
 use pumphouse_store::tokens::Role;
 use serde::Deserialize;
 use serde_json::json;
@@ -123,13 +124,17 @@ pub(crate) async fn status(
         attention: None,
     };
     if attention {
-        status.attention = Some(find_attention(ports, &status).await);
+        status.attention = Some(find_attention(ports, &status, caller.is_operator()).await);
     }
     Ok(json_response(StatusCode::OK, status))
 }
 
 /// A slow store only leaves out what it would have added, because the rest matters most then.
-async fn find_attention(ports: &AdminPorts, status: &Status) -> Vec<AttentionItem> {
+async fn find_attention(
+    ports: &AdminPorts,
+    status: &Status,
+    is_operator: bool,
+) -> Vec<AttentionItem> {
     let chart = async {
         let names = attention::with_backlog(&status.subscriptions).into_iter().take(MAX_SERIES);
         let names = BTreeSet::from_iter(names);
@@ -146,9 +151,19 @@ async fn find_attention(ports: &AdminPorts, status: &Status) -> Vec<AttentionIte
         }
     };
 
-    let (chart, summary) = tokio::join!(chart, summary);
+    let blocked = async {
+        let query =
+            SignupQuery { needs_attention: true, limit: MAX_SERIES, ..SignupQuery::default() };
+        let found = timeout(STORE_TIMEOUT, is_operator.then(|| ports.plans.list(query))?).await;
+        let active = found.ok()?.ok()?.into_iter().filter(|it| it.state == SignupState::Active);
+        attention::of_blocked_tenants(&Vec::from_iter(active.map(|signup| signup.name)))
+    };
+
+    let (chart, summary, blocked) = tokio::join!(chart, summary, blocked);
     let summary = summary.as_ref().map_err(String::as_str);
-    attention::find(status, summary, chart.as_ref(), SystemTime::now().into())
+    let mut items = attention::find(status, summary, chart.as_ref(), SystemTime::now().into());
+    items.extend(blocked);
+    items
 }
 
 /// Pauses a subscription on all hosts, also across restarts

@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 pub struct AttentionItem {
     /// `store`, `configuration`, `host`, `handler`, `undeployed`, `canary`, `requests`, `worker`,
     /// `shortage`, `dead-letters`, `subscription`, `paused`, `notice`, `backlog`, `concurrency`,
-    /// `unfinished` or `queue`. Later versions may add kinds.
+    /// `unfinished`, `queue` or `tenants`. Later versions may add kinds.
     pub kind: String,
     pub level: AttentionLevel,
     pub subject: String,

@@ -46,7 +46,7 @@ pub trait PlanTenants: Send + Sync {
         subscription: &'a str,
         is_paused: bool,
         by: Actor,
-    ) -> StoreResult<'a, bool>;
+    ) -> SignupResult<'a, bool>;
 
     /// Erases a tenant with all its data.
     fn erase(&self, signup: Signup) -> SignupResult<'_, ()>;

@@ -89,6 +89,9 @@ pub enum RemovalError {
     /// The host with this name hasn't unloaded the tenant in time.
     #[error("the erasure has begun, but host {0} is still stopping the tenant; repeat the command")]
     StillLoaded(String),
+    /// The shared subscription with this name is paused.
+    #[error("{0} is paused for all tenants; the operator must resume that first")]
+    SharedPause(String),
     /// The store failed.
     #[error("the change may be incomplete; repeat the command: {0}")]
     Store(#[from] StoreError),

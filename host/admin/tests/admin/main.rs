@@ -365,7 +365,7 @@ impl PlanTenants for FakeHost {
         Box::pin(pending())
     }
 
-    fn set_paused<'a>(&'a self, _: &'a str, _: bool, _: Actor) -> StoreResult<'a, bool> {
+    fn set_paused<'a>(&'a self, _: &'a str, _: bool, _: Actor) -> SignupResult<'a, bool> {
         Box::pin(pending())
     }
 

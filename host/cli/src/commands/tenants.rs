@@ -47,7 +47,7 @@ pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
         Some(TenantCommand::Restore { tenant }) => {
             client.send(Method::POST, &format!("/v1/tenants/{}/restore", encode(tenant)))?;
             print(format!(
-                "{tenant} is restored; `pumphouse tokens list` shows whether it needs new tokens"
+                "{tenant} is restored; if it was removed from the configuration, it may need new tokens"
             ));
         }
         Some(TenantCommand::Erase { tenant }) => {
@@ -71,7 +71,7 @@ fn reset(client: &Client, tenant: &str) -> Result<()> {
 }
 
 fn show_usage(client: &Client, arguments: &Tenants) -> Result<Exit> {
-    let mut has_more = false;
+    let (mut has_more, mut has_plans) = (false, false);
     let (heading, rows, json) = if let Some(tenant) = &arguments.tenant {
         let path = format!("/v1/handlers?limit={PAGE}&tenant={}", encode(tenant));
         let all = read_pages(client, &path, |page: HandlerList| (page.handlers, page.next))?;
@@ -87,6 +87,7 @@ fn show_usage(client: &Client, arguments: &Tenants) -> Result<Exit> {
             (tenants, has_more) = read_first_tenants(client, &path)?;
             tenants
         };
+        has_plans = all.iter().any(|tenant| tenant.plan.is_some());
         ("TENANT", Vec::from_iter(all.iter().map(tenant_row)), json!({ "tenants": all }))
     };
     if arguments.json {
@@ -104,6 +105,11 @@ fn show_usage(client: &Client, arguments: &Tenants) -> Result<Exit> {
         Column::Left("NOTES"),
     ];
     print(table(&columns, &rows));
+    if has_plans {
+        print(
+            "\nA tenant on a plan starts at zero whenever the host loads it. For a bill, use `pumphouse tenants usage`.",
+        );
+    }
     if has_more {
         print("\nThere are more tenants. Find one with --search, or list all with --json.");
     }

@@ -8,7 +8,8 @@ use pumphouse_reader::{Code, Problem, Report};
 
 use super::effective::EffectiveSubscription;
 use crate::sections::root::Config;
-use crate::sections::tenant::tenant_path;
+use crate::sections::subscription::Subscription;
+use crate::sections::tenant::{stand_in, tenant_path};
 
 /// A limit on concurrent calls.
 struct CallLimit {
@@ -35,11 +36,21 @@ impl Config {
                 max_messages: lowest
                     .as_ref()
                     .map_or(subscription.concurrency, |it| it.max_messages),
-                limited_by: lowest.map(|limit| limit.key),
+                limited_by: lowest.map(|limit| self.key_in_file(subscription, limit.key)),
             };
             (subscription.name.clone(), concurrency)
         });
         all.collect()
+    }
+
+    /// The keys of a tenant on a plan are in the plan's section.
+    fn key_in_file(&self, subscription: &Subscription, key: String) -> String {
+        match self.plans.keys().next() {
+            Some(plan) if subscription.source.endpoint.connection.is_backlog() => {
+                key.replacen(&tenant_path(&subscription.tenant), &stand_in(plan), 1)
+            }
+            Some(_) | None => key,
+        }
     }
 
     /// A tenant's `limits.concurrency`, or its default.

@@ -18,7 +18,7 @@ use crate::sections::subscription::Subscription;
 use crate::sections::tenant::{HandlerConfig, stand_in};
 
 impl Config {
-    /// A configuration with only this tenant, its handlers, and its part of each shared
+    /// A configuration with only this tenant, its plan, its handlers, and its part of each shared
     /// subscription. `None` if there is no such plan.
     #[must_use]
     pub fn for_tenant(&self, tenant: &str, plan: &str) -> Option<Self> {
@@ -59,7 +59,7 @@ impl Config {
     }
 
     fn derive(&self, tenant: &str, plan: &str, name_of: impl Fn(&str) -> String) -> Option<Self> {
-        let plan = self.plans.get(plan)?;
+        let (plan_name, plan) = self.plans.get_key_value(plan)?;
         let full_name = |handler: &str| format!("{tenant}/{handler}");
 
         let handlers = plan.handlers.iter().map(|(name, handler)| {
@@ -88,7 +88,7 @@ impl Config {
             connections: self.connections.clone(),
             tenants: BTreeMap::from([(tenant.to_owned(), plan.tenant)]),
             handlers: handlers.collect(),
-            plans: BTreeMap::new(),
+            plans: BTreeMap::from([(plan_name.clone(), plan.clone())]),
             subscriptions: subscriptions.collect(),
             digest: self.digest.clone(),
         };

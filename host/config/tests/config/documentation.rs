@@ -71,6 +71,9 @@ fn minimal_config(path: &str) -> String {
     if path.contains("pgmq.") {
         text += "pgmq.url.env = \"URL\"\n";
     }
+    if path.starts_with("plans.") {
+        text += "plans.NAME.limits.weight = 1\n";
+    }
     if path.contains(".batch.") {
         text += "subscriptions.NAME.batch.size = 10\n";
     }

@@ -82,11 +82,14 @@ pub(crate) fn read_rows(broker_pages: &[&'static str]) -> Vec<Row> {
     rows
 }
 
-/// The path of the row in the reference that describes a key. Some keys share a row: named
-/// connections have the keys of their broker's section, all destinations share one table, and
-/// `connection`, `provision` and `tls` are the same for all brokers.
+/// The path of the row in the reference that describes a key. Some keys share a row: plans
+/// have the keys of tenants, named connections have the keys of their broker's section, all
+/// destinations share one table, and `connection`, `provision` and `tls` are the same for all
+/// brokers.
 pub(crate) fn row_path(key: &str) -> String {
     match *key.split('.').collect::<Vec<_>>() {
+        ["plans", _, "limits", "backlog", _] => key.to_owned(),
+        ["plans", ..] => row_path(&key.replacen("plans", "tenants", 1)),
         ["subscriptions", name, "source", _, "connection"] => {
             format!("subscriptions.{name}.source.{ANY_NAME}.connection")
         }

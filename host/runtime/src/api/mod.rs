@@ -109,12 +109,12 @@ impl AdminListener {
     ) {
         let (registry, deployer) = (&services.registry, Arc::new(Deployer::new(services.clone())));
         let ports = AdminPorts {
-            dead_letters,
+            dead_letters: dead_letters.clone(),
             readiness,
             token: self.token.subscribe(),
             tokens: services.store.tokens.clone(),
             tenant_lifecycle: removal,
-            plans: Arc::new(SignupApi(plans)),
+            plans: Arc::new(SignupApi { plans, dead_letters: dead_letters.clone() }),
             sign_in_codes: services.store.cluster.as_ref().map(|cluster| cluster.sign_in_codes()),
             subscriptions: registry.clone(),
             timeline: Arc::new(TimelineApi {

@@ -10,6 +10,7 @@ use pumphouse_broker_common::{
     CallError, Connection, Endpoint, ErrorKind, OpenError, OpenSource, SourceConfig, Timeouts,
 };
 use pumphouse_config::Config;
+use pumphouse_contract::names::ALL_TENANTS;
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Depth, PublishError, ReceiveError, ReceiveRequest,
     SettleError, SettleFailure, Settlement, Sink, Source,
@@ -132,8 +133,9 @@ impl BatchSender for Writer {
     }
 
     async fn send(&self, messages: &[Message]) -> Result<Vec<SendResult<()>>, CallError<()>> {
-        match self.store.queues.push(self.queue.clone(), messages.to_vec(), MAX_QUEUED_BYTES).await
-        {
+        // All tenants wait if a shared subscription can't reject, so they can't take its room.
+        let max_bytes = MAX_QUEUED_BYTES * if self.queue.tenant == ALL_TENANTS { 2 } else { 1 };
+        match self.store.queues.push(self.queue.clone(), messages.to_vec(), max_bytes).await {
             Ok(true) => Ok(messages.iter().map(|message| Ok(message.id.clone())).collect()),
             Ok(false) => Err(CallError::new(ErrorKind::Throttled, FULL)),
             Err(error) => Err(CallError::unavailable(error.to_string())),

@@ -83,6 +83,14 @@ pub(crate) fn set_tenants<'a>(
     }
 }
 
+/// Whether a change removes a handler, or takes away a grant other than a setting.
+pub(crate) fn revokes_grant(before: &HandlerConfig, after: Option<&HandlerConfig>) -> bool {
+    after.is_none_or(|after| {
+        let (before, after) = (before.list_permissions(), after.list_permissions());
+        before.difference(&after).any(|permission| !permission.starts_with("settings."))
+    })
+}
+
 /// Creates the handlers of a configuration, at the start and in a reload.
 pub(crate) struct HandlerLoader {
     sandbox: Sandbox,

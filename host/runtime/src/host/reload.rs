@@ -74,7 +74,7 @@ async fn load_and_apply(path: &Path, services: &Services, plans: &Plans) -> Resu
     }
     apply(&changes, services, new, attempts);
     if changes.plans {
-        plans.restart_all();
+        plans.apply_reload(&old.config);
     }
     Ok(())
 }
@@ -203,10 +203,7 @@ fn apply(
 fn cancel_revoked_last_calls(handlers: &Delta, old: &ActiveConfig, new: &Config) {
     for name in handlers.restarted.iter().chain(&handlers.stopped) {
         let Some(before) = old.config.handlers.get(name) else { continue };
-        let is_revocation = new.handlers.get(name).is_none_or(|after| {
-            let (before, after) = (before.list_permissions(), after.list_permissions());
-            before.difference(&after).any(|permission| !permission.starts_with("settings."))
-        });
+        let is_revocation = handlers::revokes_grant(before, new.handlers.get(name));
         if is_revocation && let Some(handler) = old.handlers.get(name) {
             handler.loaded.cancel_last_calls();
         }

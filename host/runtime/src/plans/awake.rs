@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use pumphouse_config::Config;
 use pumphouse_contract::names::split_tenant_subscription;
 use pumphouse_contract::ports::Condition;
+use pumphouse_contract::settings::Rate;
 use pumphouse_contract::store::StoreError;
 use pumphouse_contract::with_causes;
 use pumphouse_store::backlogs::TenantQueue;
@@ -23,7 +24,7 @@ use super::Plans;
 use crate::connections::backlog::{Backlog, BacklogSignals};
 use crate::connections::open::open_all;
 use crate::error::run_blocking;
-use crate::handlers::{self, ManagedHandlers};
+use crate::handlers::{self, ManagedHandlers, revokes_grant};
 use crate::services::Services;
 use crate::subscriptions::active::ActiveConfig;
 use crate::subscriptions::membership::Membership;
@@ -43,22 +44,19 @@ const START_POLL_INTERVAL: Duration = Duration::from_millis(2);
 pub(super) enum Stop {
     /// It is idle, or must make room for others.
     Unneeded,
-    /// Its plan or its state has changed, so what kept its messages waiting may be gone.
+    /// Its plan has changed, or the host is stopping. It can be leased again while its calls finish.
     Changed,
-    /// Its calls are aborted.
+    /// It has also lost a grant or is suspended, so its instances get no last calls.
+    Revoked,
+    /// Its running calls are aborted too.
     Erased,
-}
-
-impl Stop {
-    pub(super) fn for_change(signup: Option<&Signup>) -> Self {
-        let is_erased = signup.is_none_or(|it| it.state == SignupState::Erasing);
-        if is_erased { Self::Erased } else { Self::Changed }
-    }
 }
 
 pub(super) struct Awake {
     pub(super) name: String,
     pub(super) since: Instant,
+    /// What it was woken with.
+    pub(super) config: Config,
     pub(super) signals: Arc<BacklogSignals>,
     /// What the store has last said. The tenant's task applies it.
     wanted: watch::Sender<Wanted>,
@@ -152,6 +150,7 @@ impl Awake {
         let tenant = Arc::new(Self {
             name,
             since: Instant::now(),
+            config: config.clone(),
             signals: Arc::new(BacklogSignals::new()),
             wanted: watch::Sender::new(Wanted { signup, is_leased: false }),
             loaded: watch::Sender::new(None),
@@ -182,6 +181,21 @@ impl Awake {
     pub(super) fn can_follow(&self, new: &Signup) -> bool {
         let Signup { id, plan, state, reset_id, .. } = &self.wanted.borrow().signup;
         (id, plan, state, reset_id) == (&new.id, &new.plan, &new.state, &new.reset_id)
+    }
+
+    /// Why it must stop if it gets this row, or none, under the file's configuration.
+    pub(super) fn why_stop(&self, file: &Config, signup: Option<&Signup>) -> Stop {
+        let Some(signup) = signup.filter(|it| it.state != SignupState::Erasing) else {
+            return Stop::Erased;
+        };
+        let new = file.for_tenant(&self.name, &signup.plan);
+        let loses_grant = |(name, old): (&String, _)| {
+            revokes_grant(old, new.as_ref().and_then(|new| new.handlers.get(name)))
+        };
+        let is_revoked = signup.state != SignupState::Active
+            || signup.reset_id != self.signup().reset_id
+            || self.config.handlers.iter().any(loses_grant);
+        if is_revoked { Stop::Revoked } else { Stop::Changed }
     }
 
     pub(super) fn follow(&self, signup: Signup) {
@@ -234,28 +248,30 @@ impl Awake {
             .collect()
     }
 
-    /// How long nothing has needed the tenant to be awake. Zero while something does.
+    /// How long the tenant has had no message and no request. Zero while it has one.
     pub(super) fn idle_time(&self, services: &Services) -> Duration {
         let Some(loaded) = self.loaded() else { return Duration::ZERO };
-        let ActiveConfig { handlers, rate_limiters, .. } = &*loaded.active;
-        // Sleeping would end a hold, and start a rate limit or a canary's counts again.
-        let is_rate_limited =
-            !rate_limiters.is_empty() && self.is_leased() && self.signup().backlog > 0;
-        let is_busy = |subscription: &Arc<SubscriptionState>| {
-            let status = subscription.status();
-            status.in_flight > 0
-                || status.condition == Condition::Held
-                || (is_rate_limited && status.condition == Condition::Running)
-                || is_starting(subscription)
-        };
-
-        if self.has_requests()
-            || handlers.values().any(|handler| handler.has_canary())
-            || self.subscriptions(services).iter().any(is_busy)
-        {
+        let is_busy = |it: &Arc<SubscriptionState>| it.status().in_flight > 0 || is_starting(it);
+        if self.has_requests() || self.subscriptions(services).iter().any(is_busy) {
             self.signals.mark_used();
         }
-        self.signals.idle_time()
+
+        // A new rate limiter would let the next message through too early.
+        let intervals = loaded.active.rate_limiters.values().map(|limiter| match limiter.rate() {
+            Rate::PerSecond(messages) => Duration::from_secs(1) / messages.max(1),
+            Rate::PerMinute(messages) => Duration::from_mins(1) / messages.max(1),
+        });
+        self.signals.idle_time().saturating_sub(intervals.max().unwrap_or_default())
+    }
+
+    /// Whether sleeping would end a hold, or start a canary's counts again.
+    pub(super) fn has_state(&self, services: &Services) -> bool {
+        let has_canary = |it: Arc<Loaded>| it.active.handlers.values().any(|it| it.has_canary());
+        self.loaded().is_some_and(has_canary)
+            || self
+                .subscriptions(services)
+                .iter()
+                .any(|it| it.status().condition == Condition::Held)
     }
 
     /// Makes it receive no more. If it `is_registered`, its parts leave the registry immediately, so
@@ -272,6 +288,11 @@ impl Awake {
 
         let Some(stopped) = stopped.as_mut() else { return };
         stopped.why = stopped.why.max(why);
+        if why >= Stop::Revoked {
+            let loaded = self.loaded();
+            let handlers = loaded.iter().flat_map(|it| it.active.handlers.values());
+            handlers.for_each(|handler| handler.loaded.cancel_last_calls());
+        }
         if why == Stop::Erased {
             stopped.subscriptions.iter().filter_map(|it| it.pump()).for_each(|pump| pump.abort());
         }
@@ -285,17 +306,17 @@ impl Awake {
             revision: loaded.as_ref().map_or(signup.revision, |it| *it.revision.lock()),
             open_queues: Vec::new(),
             retry_after: loaded.is_none().then_some(RETRY_INTERVAL),
-            configuration: services.registry.config_digest(),
+            configuration: super::circumstances(services),
         };
 
         for (name, queue) in loaded.iter().flat_map(|it| &it.queues) {
             let Some(subscription) = services.registry.get(name) else { continue };
             let retry_after = match subscription.status().condition {
-                // The end of these changes the tenant's revision.
-                Condition::Undeployed => continue,
+                // The end of these changes the tenant's revision, or the circumstances.
+                Condition::Undeployed | Condition::Paused => continue,
                 _ if signup.pauses.contains_key(&queue.name) => continue,
                 Condition::OverQuota => until_next_day(services),
-                Condition::Paused | Condition::Waiting => RETRY_AFTER_PROBLEM,
+                Condition::Waiting => RETRY_AFTER_PROBLEM,
                 _ => {
                     release.open_queues.push(queue.name.clone());
                     continue;
@@ -430,6 +451,11 @@ impl Awake {
                     continue;
                 }
                 loaded.active.update_handlers();
+                // The change may be a resume, which also ends a hold.
+                self.subscriptions(services)
+                    .iter()
+                    .filter_map(|it| it.pump())
+                    .for_each(|it| it.end_hold());
                 *loaded.revision.lock() = signup.revision;
                 self.signals.mark_used();
             }
@@ -439,33 +465,43 @@ impl Awake {
         }
     }
 
+    async fn release_lease(&self, plans: &Plans) {
+        let stopped = self.stopped.lock().as_ref().map(|it| (it.why, it.release.clone()));
+        let (Some((why, mut release)), true) = (stopped, self.is_leased()) else { return };
+        self.set_leased(false);
+
+        // What has kept its messages waiting may be gone. A failed load keeps its delay.
+        let has_changed =
+            why != Stop::Unneeded || release.configuration != super::circumstances(&plans.services);
+        if has_changed && self.loaded.borrow().as_ref().is_none_or(Result::is_ok) {
+            release.retry_after = Some(Duration::ZERO);
+        }
+        // After a failure, the lease runs out.
+        let _ = plans.services.store.signups.release(plans.host, release).await;
+        plans.has_work.notify_one();
+    }
+
     async fn go_to_sleep(self: &Arc<Self>, plans: &Plans) {
-        let Services { store, sandbox, metering, registry, .. } = &plans.services;
+        let Services { sandbox, metering, timeline, .. } = &plans.services;
+        let why = || self.stopped.lock().as_ref().map_or(Stop::Changed, |it| it.why);
         let subscriptions = self.stopped.lock().as_ref().map(|it| it.subscriptions.clone());
         let pumps = Vec::from_iter(subscriptions.iter().flatten().filter_map(|it| it.pump()));
-        join_all(pumps.iter().map(|pump| pump.wait_until_finished())).await;
 
-        let Some(Stopped { why, mut release, .. }) = self.stopped.lock().take() else { return };
-        for handler in self.loaded().iter().flat_map(|it| it.active.handlers.values()) {
-            if why == Stop::Erased {
-                handler.loaded.cancel_last_calls();
-            }
-            handler.unload();
+        // A change mustn't make the tenant's other messages wait for its longest call.
+        if why() != Stop::Unneeded {
+            self.release_lease(plans).await;
         }
-        self.loaded.send_if_modified(|loaded| loaded.take_if(|it| it.is_ok()).is_some());
-        if why == Stop::Erased {
-            subscriptions.iter().flatten().for_each(|it| plans.services.timeline.collect(it));
+        join_all(pumps.iter().map(|pump| pump.wait_until_finished())).await;
+        self.release_lease(plans).await;
+
+        self.loaded().iter().flat_map(|it| it.active.handlers.values()).for_each(|it| it.unload());
+        if why() == Stop::Erased {
+            subscriptions.iter().flatten().for_each(|subscription| timeline.collect(subscription));
             plans.services.erase_activity(&self.name);
         }
-        drop((subscriptions, pumps));
-
-        if self.is_leased() {
-            if why == Stop::Changed || registry.closing.is_cancelled() {
-                release.retry_after = Some(Duration::ZERO);
-            }
-            // After a failure, the lease runs out.
-            let _ = store.signups.release(plans.host, release).await;
-        }
+        // The sandbox forgets the tenant only when nothing refers to its handlers.
+        self.loaded.send_if_modified(|loaded| loaded.take_if(|it| it.is_ok()).is_some());
+        drop((self.stopped.lock().take(), subscriptions, pumps));
 
         let mut tenants = plans.tenants.lock();
         tenants.stopping.retain(|other| !Arc::ptr_eq(other, self));

@@ -19,6 +19,7 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
+use pumphouse_config::Config;
 use pumphouse_contract::store::StoreError;
 use pumphouse_store::signups::Signup;
 use tokio::sync::Notify;
@@ -50,8 +51,6 @@ struct Tenants {
     awake: BTreeMap<String, Arc<Awake>>,
     /// Those that are going to sleep, and finish their calls first. One may be awake again already.
     stopping: Vec<Arc<Awake>>,
-    /// Counts the changes of the plans.
-    generation: u64,
 }
 
 impl Plans {
@@ -130,7 +129,8 @@ impl Plans {
             if tenant.can_follow(&signup) {
                 return Some(then(&tenant));
             }
-            self.stop_locked(&mut tenants, &tenant, Stop::for_change(Some(&signup)));
+            let why = tenant.why_stop(&self.services.registry.active().config, Some(&signup));
+            self.stop_locked(&mut tenants, &tenant, why);
         }
 
         let tenant = Awake::start(self, signup)?;
@@ -142,7 +142,10 @@ impl Plans {
     fn follow(&self, tenant: &Arc<Awake>, signup: Option<Signup>) {
         match signup {
             Some(signup) if tenant.can_follow(&signup) => tenant.follow(signup),
-            signup => self.stop(tenant, Stop::for_change(signup.as_ref())),
+            signup => {
+                let why = tenant.why_stop(&self.services.registry.active().config, signup.as_ref());
+                self.stop(tenant, why);
+            }
         }
     }
 
@@ -154,7 +157,7 @@ impl Plans {
         let is_current = tenants.awake.get(&tenant.name).is_some_and(|it| Arc::ptr_eq(it, tenant));
         if is_current {
             // A request has begun since the scheduler looked.
-            if why != Stop::Changed && why != Stop::Erased && tenant.has_requests() {
+            if why == Stop::Unneeded && tenant.has_requests() {
                 return;
             }
             tenants.awake.remove(&tenant.name);
@@ -169,19 +172,32 @@ impl Plans {
         awake.values().chain(stopping).cloned().collect()
     }
 
-    fn generation(&self) -> u64 {
-        self.tenants.lock().generation
-    }
-
-    /// Puts all tenants to sleep, so that they wake with the plans of a new configuration.
-    pub(crate) fn restart_all(&self) {
-        self.tenants.lock().generation += 1;
-        self.all().iter().for_each(|tenant| self.stop(tenant, Stop::Changed));
+    /// Puts the tenants to sleep that a reload has changed, so that they wake with their new plans.
+    pub(crate) fn apply_reload(&self, old: &Config) {
+        let new = &self.services.registry.active().config;
+        let has_same_sources = old.shared_subscriptions().eq(new.shared_subscriptions());
+        for tenant in self.all() {
+            let signup = tenant.signup();
+            let config = new.for_tenant(&tenant.name, &signup.plan);
+            if !has_same_sources || config.as_ref() != Some(&tenant.config) {
+                self.stop(&tenant, tenant.why_stop(new, Some(&signup)));
+            }
+        }
     }
 
     /// Puts all tenants to sleep, and waits until other hosts can lease them.
     pub(crate) async fn close(&self) {
-        self.restart_all();
+        self.all().iter().for_each(|tenant| self.stop(tenant, Stop::Changed));
         join_all(self.all().iter().map(|tenant| tenant.released.cancelled())).await;
     }
+}
+
+/// Describes what can block all tenants' queues: the file, and the pauses of shared subscriptions.
+/// When it changes, each tenant with blocked messages is woken once.
+fn circumstances(Services { registry, .. }: &Services) -> String {
+    let file = registry.active();
+    let shared =
+        file.config.shared_subscriptions().map(|(subscription, _)| subscription.name.as_str());
+    let paused = Vec::from_iter(shared.filter(|name| registry.is_paused(name)));
+    format!("{} {}", registry.config_digest(), paused.join(" "))
 }

@@ -10,8 +10,8 @@ use pumphouse_contract::store::StoreError;
 use pumphouse_store::signups::Signup;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::Plans;
 use super::awake::{Awake, Stop};
+use super::{Plans, circumstances};
 use crate::error::run_blocking;
 
 /// The host may have one awake tenant for this much of its memory. A small handler's process takes
@@ -47,24 +47,27 @@ pub(crate) async fn run(plans: Arc<Plans>) {
     tokio::join!(lease(&plans, room), follow(&plans, room), poll(&plans), erase_code(&plans));
 }
 
-fn plan_names(plans: &Plans) -> Vec<String> {
-    plans.services.registry.active().config.plans.keys().cloned().collect()
-}
-
 /// Wakes the tenants that have waited longest.
 async fn lease(plans: &Arc<Plans>, room: usize) {
     let (signups, registry) = (&plans.services.store.signups, &plans.services.registry);
     let mut unblocked_for = None;
     while !registry.closing.is_cancelled() {
-        let (names, free) = (plan_names(plans), make_room(plans, room));
-        let generation = Some(plans.generation());
-        if !names.is_empty() && unblocked_for != generation {
+        let (free, file) = (make_room(plans, room), registry.active());
+        let mut shared = file.config.shared_subscriptions();
+        let is_running = shared.any(|(subscription, _)| !registry.is_paused(&subscription.name));
+
+        let circumstances = circumstances(&plans.services);
+        if !is_running {
+            unblocked_for = None;
+        } else if unblocked_for.as_ref() != Some(&circumstances) {
             // After a failure, the next round tries again.
-            unblocked_for = signups.unblock(registry.config_digest()).await.ok().and(generation);
+            unblocked_for =
+                signups.unblock(circumstances.clone()).await.ok().and(Some(circumstances));
         }
 
         let mut interval = if free == 0 { BUSY_POLL_INTERVAL } else { POLL_INTERVAL };
-        if free > 0 && !names.is_empty() {
+        if free > 0 && is_running {
+            let names = file.config.plans.keys().cloned().collect();
             // `follow` reports a failing store.
             let leased = signups.lease(plans.host, names, free, LEASE).await.unwrap_or_default();
             if leased.len() == free {
@@ -95,7 +98,7 @@ fn make_room(plans: &Plans, room: usize) -> usize {
     if excess > 0 {
         let mut idle = Vec::from_iter(awake.iter().map(|it| (it.idle_time(services), *it)));
         idle.retain(|(time, _)| *time >= SHORT_IDLE_TIME);
-        idle.sort_by_key(|(time, _)| std::cmp::Reverse(*time));
+        idle.sort_by_cached_key(|(time, it)| (it.has_state(services), std::cmp::Reverse(*time)));
         idle.into_iter().take(excess).for_each(|(_, tenant)| plans.stop(tenant, Stop::Unneeded));
     }
 
@@ -121,8 +124,11 @@ async fn follow(plans: &Plans, room: usize) {
         has_failed = result.is_err();
 
         let awake = Vec::from_iter(all.iter().filter(|tenant| !tenant.is_stopping()));
-        for tenant in awake.iter().filter(|it| it.idle_time(&plans.services) >= IDLE_TIME) {
-            plans.stop(tenant, Stop::Unneeded);
+        for tenant in &awake {
+            if tenant.idle_time(&plans.services) >= IDLE_TIME && !tenant.has_state(&plans.services)
+            {
+                plans.stop(tenant, Stop::Unneeded);
+            }
         }
         // If all places are taken, others may be waiting. They then get the tenants' places in turn.
         let has_had_turn = |it: &&&Arc<Awake>| it.since.elapsed() >= MIN_TURN && !it.has_requests();
@@ -188,7 +194,7 @@ async fn erase_code(plans: &Plans) {
     let (mut since, mut applied) = (Timestamp(0), Vec::new());
     loop {
         sleep(FOLLOW_INTERVAL).await;
-        if plan_names(plans).is_empty() {
+        if plans.services.registry.active().config.plans.is_empty() {
             continue;
         }
 

@@ -8,6 +8,7 @@ use pumphouse_config::Config;
 use pumphouse_contract::names::split_tenant_subscription;
 use pumphouse_contract::ports::{Actor, EffectiveTenant};
 use pumphouse_contract::store::{StoreError, StoreResult};
+use pumphouse_store::dead_letters::{DeadLetters, Filter, JobRequest, Operation};
 use pumphouse_store::signups::{
     AddResult, MAX_SIGNUPS, Signup, SignupChange, SignupQuery, SignupState,
 };
@@ -18,6 +19,7 @@ use super::Plans;
 use crate::error::{Error, run_blocking};
 use crate::services::erasure::erase_messages;
 use crate::services::{Services, report};
+use crate::subscriptions::mover::overflow_cause;
 
 /// How long a start or a reload waits for the store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -30,8 +32,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 type Result<T> = std::result::Result<T, RemovalError>;
 
-/// Refuses a configuration that has a tenant with the name of one on a plan, or that lacks a plan of
-/// `old` that is in use.
+/// Refuses a configuration that has a tenant with the name of one on a plan, or that lacks a plan
+/// that is in use.
 pub(crate) async fn check_configuration(
     store: &pumphouse_store::Store,
     old: Option<&Config>,
@@ -49,26 +51,36 @@ pub(crate) async fn check_configuration(
         }));
     }
 
-    let old_plans = old.iter().flat_map(|old| old.plans.keys());
-    for plan in old_plans.filter(|plan| !new.plans.contains_key(*plan)) {
+    // Without its plan, a tenant would still get messages, but never handle them.
+    let removes_plan =
+        old.is_some_and(|old| old.plans.keys().any(|it| !new.plans.contains_key(it)));
+    if removes_plan || new.shared_subscriptions().next().is_some() {
         match timeout(STORE_TIMEOUT, store.signups.count_by_plan()).await {
-            Ok(Ok(counts)) => problems.extend(counts.get(plan).map(|count| {
-                format!("the plan {plan} still has tenants ({count}); move them with `pumphouse tenants add`, or erase them")
-            })),
-            Ok(Err(_)) | Err(_) => problems.push(format!(
-                "can't tell whether the plan {plan} still has tenants; reload again when the store works"
-            )),
+            Ok(Ok(counts)) => {
+                let missing = counts.iter().filter(|(plan, _)| !new.plans.contains_key(*plan));
+                problems.extend(missing.map(|(plan, count)| {
+                    format!("the plan {plan} still has tenants ({count}); keep it until you have moved them with `pumphouse tenants add`, or erased them")
+                }));
+            }
+            Ok(Err(_)) | Err(_) if removes_plan => problems.push(
+                "can't tell whether a removed plan still has tenants; reload again when the store works".to_owned(),
+            ),
+            Ok(Err(_)) | Err(_) => {}
         }
     }
     if problems.is_empty() { Ok(()) } else { Err(Error::Unusable(problems)) }
 }
 
 /// The admin API's way to the tenants on plans.
-pub(crate) struct SignupApi(pub(crate) Arc<Plans>);
+#[derive(Clone)]
+pub(crate) struct SignupApi {
+    pub(crate) plans: Arc<Plans>,
+    pub(crate) dead_letters: Arc<dyn DeadLetters>,
+}
 
 impl SignupApi {
     fn services(&self) -> &Services {
-        &self.0.services
+        &self.plans.services
     }
 
     /// Makes sure that every host can run a new tenant with this name and plan.
@@ -113,14 +125,14 @@ impl SignupApi {
         self.check_hosts(name, plan).await?;
         let store = &self.services().store;
         loop {
-            if let Some(signup) = self.0.find(name).await? {
+            if let Some(signup) = self.plans.find(name).await? {
                 if signup.plan == plan && signup.state != SignupState::Erasing {
                     return Ok((signup, false));
                 }
                 return Ok((self.change(name, SignupChange::Plan(plan.to_owned())).await?, false));
             }
             // A concurrent sign-up may have got its first token since the check above.
-            if self.has_removed_tenant(name).await? && self.0.find(name).await?.is_none() {
+            if self.has_removed_tenant(name).await? && self.plans.find(name).await?.is_none() {
                 return Err(RemovalError::HasRemovedTenant);
             }
 
@@ -134,7 +146,7 @@ impl SignupApi {
         // A tenant that left a file without other data may have left these.
         store.logs.erase_tenant(name.to_owned()).await?;
         store.tenants.erase_activity(name.to_owned()).await?;
-        Ok((self.0.find(name).await?.ok_or(RemovalError::Erasing)?, true))
+        Ok((self.plans.find(name).await?.ok_or(RemovalError::Erasing)?, true))
     }
 
     async fn change(&self, name: &str, change: SignupChange) -> Result<Signup> {
@@ -146,16 +158,17 @@ impl SignupApi {
 
     /// Applies a tenant's new row on this host. The others read it within a second.
     fn apply(&self, signup: &Signup) {
-        for tenant in self.0.all().iter().filter(|tenant| tenant.name == signup.name) {
-            self.0.follow(tenant, Some(signup.clone()));
+        for tenant in self.plans.all().iter().filter(|tenant| tenant.name == signup.name) {
+            self.plans.follow(tenant, Some(signup.clone()));
         }
-        self.0.has_work.notify_one();
+        self.plans.has_work.notify_one();
     }
 
     async fn erase(&self, mut signup: Signup) -> Result<()> {
         let (services, name) = (self.services(), signup.name.clone());
         let begin = SignupChange::State(SignupState::Erasing);
-        services.store.signups.change(name.clone(), begin).await?;
+        // If the name has got a new tenant meanwhile, this erases that one.
+        signup = services.store.signups.change(name.clone(), begin).await?.unwrap_or(signup);
         signup.state = SignupState::Erasing;
         self.apply(&signup);
 
@@ -167,13 +180,32 @@ impl SignupApi {
         sleep(SETTLE_TIME).await;
 
         // A concurrent request may have finished the erasure, and the name may be in use again.
-        if self.0.find(&name).await?.is_none_or(|current| current.id != signup.id) {
+        if self.plans.find(&name).await?.is_none_or(|current| current.id != signup.id) {
             return Ok(());
         }
+        self.discard_overflow(&name).await?;
         erase_messages(services, &name).await?;
         let (sandbox, tenant) = (services.sandbox.clone(), name.clone());
         let _ = run_blocking(move || sandbox.reset_tenant(&tenant, 0)).await;
         Ok(services.store.signups.remove(name, signup.id).await?)
+    }
+
+    /// Starts to discard the shared subscriptions' dead letters that didn't fit into the backlog.
+    async fn discard_overflow(&self, name: &str) -> Result<()> {
+        let file = self.services().registry.active();
+        for (subscription, _) in file.config.shared_subscriptions() {
+            let (subscription, text) =
+                (Some(subscription.name.clone()), Some(overflow_cause(name)));
+            let filter = Filter { subscription, text, ..Filter::default() };
+            if self.dead_letters.list(filter.clone(), None, 1).await?.entries.is_empty() {
+                continue;
+            }
+
+            let (operation, started_by) = (Operation::Discard, format!("the erasure of {name}"));
+            let request = JobRequest { operation, filter, dry_run: false, started_by, token: None };
+            self.dead_letters.start(request).await?.ok_or(RemovalError::Erasing)?;
+        }
+        Ok(())
     }
 
     async fn wait_until_unloaded(&self, name: &str) -> Result<()> {
@@ -200,12 +232,12 @@ impl PlanTenants for SignupApi {
                 return Ok(None);
             }
             let is_wanted = |it: &Signup| by == Actor::Operator || it.state == SignupState::Active;
-            Ok(self.0.wake(name, is_wanted).await?.map(|guard| Arc::new(guard) as AwakeGuard))
+            Ok(self.plans.wake(name, is_wanted).await?.map(|guard| Arc::new(guard) as AwakeGuard))
         })
     }
 
     fn find<'a>(&'a self, name: &'a str) -> StoreResult<'a, Option<Signup>> {
-        Box::pin(self.0.find(name))
+        Box::pin(self.plans.find(name))
     }
 
     fn list(&self, query: SignupQuery) -> StoreResult<'_, Vec<Signup>> {
@@ -236,24 +268,29 @@ impl PlanTenants for SignupApi {
         subscription: &'a str,
         is_paused: bool,
         by: Actor,
-    ) -> StoreResult<'a, bool> {
+    ) -> SignupResult<'a, bool> {
         Box::pin(async move {
-            let (_, name) = split_tenant_subscription(subscription).unwrap_or_default();
-            let Some(tenant) = self.0.wake(name, |_signup| true).await? else { return Ok(false) };
+            let (shared, name) = split_tenant_subscription(subscription).unwrap_or_default();
+            if !is_paused && self.services().registry.is_paused(shared) {
+                return Err(RemovalError::SharedPause(shared.to_owned()));
+            }
+            let Some(tenant) = self.plans.wake(name, |_signup| true).await? else {
+                return Ok(false);
+            };
             let Some(queue) = tenant.queue(subscription) else { return Ok(false) };
 
             let change = SignupChange::Pause { queue: queue.name, is_paused, by };
             let changed = self.services().store.signups.change(name.to_owned(), change).await?;
             let Some(signup) = changed else { return Ok(false) };
-            tenant.follow(&self.0, signup);
-            self.0.has_work.notify_one();
+            tenant.follow(&self.plans, signup);
+            self.plans.has_work.notify_one();
             Ok(true)
         })
     }
 
     fn erase(&self, signup: Signup) -> SignupResult<'_, ()> {
         // The erasure goes on if the client disconnects.
-        let api = Self(self.0.clone());
+        let api = self.clone();
         let task = tokio::spawn(async move { api.erase(signup).await });
         Box::pin(async { task.await.unwrap_or(Err(RemovalError::Erasing)) })
     }

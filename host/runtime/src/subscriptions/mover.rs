@@ -98,7 +98,8 @@ impl Shared {
             PushResult::Added => return Ok(Outcome::Ack),
             PushResult::Full => {
                 let description = format!(
-                    "tenant {tenant} has reached limits.backlog; redrive the message when it has caught up"
+                    "{}; redrive the message when it has caught up",
+                    overflow_cause(&tenant)
                 );
                 return Ok(Outcome::Reject(Rejection {
                     reason: Reason::DeliveryError,
@@ -142,6 +143,11 @@ impl Shared {
             Unmatched::Ack => Outcome::Ack,
         }
     }
+}
+
+/// The start of the error of a message that didn't fit into a tenant's backlog.
+pub(crate) fn overflow_cause(tenant: &str) -> String {
+    format!("tenant {tenant} has reached limits.backlog")
 }
 
 /// A redrive gives a message a new time, which would let it reach the successor of an erased tenant.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
+use pumphouse_contract::names::split_tenant_subscription;
 use pumphouse_contract::ports::Actor;
 use pumphouse_store::Store;
 use pumphouse_store::pauses::PauseState;
@@ -61,6 +62,11 @@ impl KnownPauses {
     }
 
     fn paused_by(&self, subscription: &str) -> Option<Actor> {
+        // The pause of a shared subscription also applies to each tenant's part of it.
+        if let Some((shared, _)) = split_tenant_subscription(subscription) {
+            return self.paused_by(shared).or_else(|| *self.overrides.get(subscription)?);
+        }
+
         let starts_paused = self.paused_by_flag || self.paused_in_config.contains(subscription);
         if starts_paused && !self.changed_by_operator.contains(subscription) {
             return Some(Actor::Operator);

@@ -129,7 +129,7 @@ impl Registry {
         let was_paused = pauses.is_paused(subscription);
         pauses.set_of_plan_tenant(subscription, paused_by);
         if pauses.is_paused(subscription) != was_paused {
-            self.set_paused_here(subscription, !was_paused);
+            self.set_paused_here(&pauses, subscription, !was_paused);
         }
     }
 
@@ -282,7 +282,7 @@ impl Registry {
             let is_paused = pauses.is_paused(subscription);
             let event = if is_paused { "subscription paused" } else { "subscription resumed" };
             tracing::info!(subscription, "{event} in the shared store");
-            self.set_paused_here(subscription, is_paused);
+            self.set_paused_here(&pauses, subscription, is_paused);
         }
 
         let held = stored.iter().filter(|pause| !pause.held_for.is_zero());
@@ -295,10 +295,15 @@ impl Registry {
         *self.holds.lock() = holds;
     }
 
-    fn set_paused_here(&self, name: &str, is_paused: bool) {
+    /// Applies a pause or a resume to the pumps. `pauses` must have the change already, if it is
+    /// that of a shared subscription.
+    fn set_paused_here(&self, pauses: &KnownPauses, name: &str, is_paused: bool) {
         for subscription in self.all_with_retired() {
+            let shared = split_tenant_subscription(subscription.name()).map(|(shared, _)| shared);
             if subscription.name() == name {
                 subscription.set_paused(is_paused);
+            } else if shared == Some(name) {
+                subscription.set_paused(pauses.is_paused(subscription.name()));
             }
         }
     }
@@ -384,7 +389,7 @@ impl Subscriptions for Registry {
                 // may just have paused the subscription on another host.
                 if is_paused || by == Actor::Operator {
                     pauses.set_locally(name, is_paused, by);
-                    self.set_paused_here(name, is_paused);
+                    self.set_paused_here(&pauses, name, is_paused);
                 }
             }
 
@@ -403,7 +408,8 @@ impl Subscriptions for Registry {
             // While the write ran, this host may have applied an older pause, resume or hold from
             // the store. This command is newer, so it overrides them.
             if pauses.is_paused(name) != is_paused {
-                self.set_paused_here(name, is_paused);
+                pauses.set_locally(name, is_paused, by);
+                self.set_paused_here(&pauses, name, is_paused);
             } else if !is_paused && let Some(pump) = self.get(name).and_then(|state| state.pump()) {
                 pump.end_hold();
             }

@@ -17,6 +17,8 @@ pumphouse_e2e::tests! {
     a_suspended_tenant_has_no_calls_and_no_tokens_until_it_is_restored,
     the_operator_reaches_the_dead_letters_of_a_sleeping_tenant,
     a_monthly_limit_holds_until_the_tenant_gets_a_larger_plan,
+    the_pause_of_a_shared_subscription_stops_all_tenants_until_it_is_resumed,
+    a_changed_plan_applies_while_a_long_call_runs,
     a_bad_sign_up_or_reload_is_refused,
     a_token_reaches_no_other_tenant_on_its_plan,
 }
@@ -118,7 +120,7 @@ fn m_4_a_tenant_pauses_repairs_and_redrives_while_another_goes_on() {
     host.wait_until(TIMEOUT, "the usage", || calls(&env, "ann") == 3 && calls(&env, "bob") == 3);
 
     let metrics = host.metrics();
-    let outcomes = |name| metrics.sum("pumphouse_outcomes_total", &[("subscription", name)]);
+    let outcomes = |name| metrics.sum("pumphouse_deliveries_total", &[("subscription", name)]);
     assert!(outcomes("events@*") >= 2.0 && outcomes("events@ann") == 0.0);
 }
 
@@ -185,6 +187,15 @@ fn m_3_a_full_backlog_delays_no_other_tenant() {
     wait_for_backlog(&env, &host, "bob", 0);
     let _ = env.dead_letters(&["redrive", "--subscription", "events"]).ok();
     wait_for_done(&env, &host, 6);
+
+    // An erasure also takes what didn't fit.
+    let _ = env.command("pause", &["events@bob"]).ok();
+    env.publish_all("events", &["--header", "customer=bob"], &vec![done(); 5]);
+    host.wait_until(TIMEOUT, "the overflow", || {
+        read(&env, "/v1/dead-letters/summary")["total"].as_u64() >= Some(2)
+    });
+    let _ = tenants(&env, &["erase", "bob"]).ok();
+    wait_for_dead_letters(&env, &host, 0);
 }
 
 fn m_5_a_tenant_publishes_only_in_its_own_name() {
@@ -267,7 +278,7 @@ fn a_suspended_tenant_has_no_calls_and_no_tokens_until_it_is_restored() {
     let _ = tenants(&env, &["suspend", "bob"]).ok();
     let waiting = send(&env, "bob", &done());
     host.wait_until_done(TIMEOUT, &[send(&env, "ann", &done())]);
-    assert_ne!(as_tenant(&env, &token, &["status"]).code, 0);
+    assert!(as_tenant(&env, &token, &["status"]).stderr.contains("bob is suspended"));
     let table = tenants(&env, &[]).ok().stdout;
     let first = table.lines().nth(1).unwrap();
     assert!(first.starts_with("bob") && first.ends_with("suspended, 1 in its backlog"), "{table}");
@@ -313,6 +324,38 @@ fn a_monthly_limit_holds_until_the_tenant_gets_a_larger_plan() {
     host.wait_until_done(TIMEOUT, &[waiting]);
 }
 
+fn the_pause_of_a_shared_subscription_stops_all_tenants_until_it_is_resumed() {
+    let env = TestEnv::new(&config("", ""));
+    let host = env.start();
+    add(&env, "ann", "free");
+    let waiting = send(&env, "ann", &done());
+    wait_for_backlog(&env, &host, "ann", 1);
+    assert_eq!(host.stop(), 0);
+
+    let mut host = env.spawn_command(env.pumphouse(&["run", "--paused", "-c"]).arg(env.config()));
+    host.wait_ready();
+    deploy(&env, "ann");
+    assert_eq!(read(&env, "/status?tenant=ann")["subscriptions"][0]["condition"], "paused");
+    let refused = env.command("resume", &["events@ann"]);
+    assert!(refused.stderr.contains("events is paused for all tenants"), "{refused:?}");
+    assert!(env.done_ids().is_empty());
+
+    let _ = env.command("resume", &["events"]).ok();
+    host.wait_until_done(TIMEOUT, &[waiting]);
+}
+
+fn a_changed_plan_applies_while_a_long_call_runs() {
+    let env = TestEnv::new(&config("deadline = '10m'", ""));
+    let host = env.start();
+    add(&env, "ann", "fixed");
+    host.wait_for_calls(&[send(&env, "ann", &done_after(600_000))]);
+
+    reload(&env, &host, &config("deadline = '10m', memory = '32MiB'", ""));
+    host.wait_until_done(TIMEOUT, &[send(&env, "ann", &done())]);
+    assert_eq!(read(&env, "/v1/handlers/ann/events")["limits"]["memory"], "32MiB");
+    host.kill();
+}
+
 fn a_bad_sign_up_or_reload_is_refused() {
     let text = config("", "[tenants.acme]");
     let env = TestEnv::new(&text);
@@ -346,10 +389,10 @@ fn a_bad_sign_up_or_reload_is_refused() {
     let output = env.for_handler("events", &["logs"]);
     assert!(output.stderr.contains("use --handler TENANT/NAME"), "{output:?}");
 
-    // A changed plan reaches a tenant that is awake.
-    read(&env, "/v1/handlers/ann/invoices");
-    reload(&env, &host, &format!("{text}\n[plans.other.limits]\nmemory = '8MiB'"));
-    assert_eq!(read(&env, "/v1/handlers/ann/invoices")["limits"]["memory"], "8MiB");
+    assert_eq!(host.stop(), 0);
+    env.configure(&text.replace("[plans.other.handlers.invoices]", ""));
+    let output = env.command("run", &[]);
+    assert!(output.code != 0 && output.stderr.contains("other still has tenants"), "{output:?}");
 }
 
 fn a_token_reaches_no_other_tenant_on_its_plan() {

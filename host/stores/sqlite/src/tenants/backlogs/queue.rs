@@ -147,7 +147,7 @@ impl<'a> Queue<'a> {
     }
 
     pub(super) fn save(self, sql: &Connection) -> Result<()> {
-        let wake_at = self.wake_at.filter(|_| self.is_leased || self.messages > 0);
+        let wake_at = if self.is_leased || self.messages > 0 { self.wake_at } else { None };
         let values = (self.messages, self.bytes, wake_at, self.tenant);
         sql.prepare_cached(SAVE)?.execute(values).map(drop)
     }
@@ -179,7 +179,7 @@ impl<'a> Queue<'a> {
     /// nothing: a release looks at its messages, and it wakes anyway if its lease runs out.
     fn wake_for(&mut self, due_at: i64) {
         let at = if self.is_open { Some(due_at) } else { self.retry_at };
-        if let Some(at) = at.filter(|_| !self.is_leased) {
+        if let (Some(at), false) = (at, self.is_leased) {
             self.wake_at = Some(at.max(now_micros()).min(self.wake_at.unwrap_or(i64::MAX)));
         }
     }
