@@ -1,6 +1,8 @@
 //! `pumphouse status`: shows the subscriptions and handlers of a running host, or of all hosts
 //! that share its store.
 
+mod plans;
+
 use std::collections::BTreeMap;
 
 use anyhow::{Result, anyhow};
@@ -46,27 +48,44 @@ pub(crate) fn status(arguments: &args::Status) -> Result<Exit> {
     let of_tenant = tenant.map(|name| format!("&tenant={}", encode(name))).unwrap_or_default();
 
     let local_status = |client: &Client| {
-        client.local_status_with(arguments.subscription.as_deref().unwrap_or_default())
+        let subscription = arguments.subscription.as_deref().unwrap_or_default();
+        plans::read_when_started(|| client.local_status_with(subscription))
     };
 
     if arguments.ready {
         // Health checks expect 1 for every failure, also for an invalid configuration.
         let client = client.map_err(|error| anyhow!("not ready: {error:#}"))?;
-        let status = select(local_status(&client)?)?;
+        let mut status = select(local_status(&client)?)?;
+        if tenant.is_none() {
+            plans::remove_for_operator(&client, &mut status)?;
+        }
         let not_ready = not_ready(client.readiness()?.status, status);
         return Ok(show_readiness(&not_ready, arguments.json));
     }
 
     let client = client?;
     if arguments.last_hour {
-        let status = select(local_status(&client)?)?;
+        let mut status = select(local_status(&client)?)?;
+        let omitted = if arguments.json { None } else { plans::shorten(&mut status) };
         let names = status.subscriptions.into_iter().map(|it| it.name);
-        return timeline::show(&client, &Vec::from_iter(names), arguments.json);
+        let exit = timeline::show(&client, &Vec::from_iter(names), arguments.json)?;
+        if let Some(omitted) = omitted {
+            print(format!("\n{omitted} Choose one with --subscription, or list all with --json."));
+        }
+        return Ok(exit);
     }
 
-    let status = select(client.get(&format!("/status?waiting=true&attention=true{of_tenant}"))?)?;
+    let path = format!("/status?waiting=true&attention=true{of_tenant}");
+    let mut status = select(plans::read_when_started(|| client.get(&path))?)?;
     if !arguments.json {
+        if arguments.subscription.is_none() {
+            plans::add_unloaded(&client, &mut status);
+        }
+        let omitted = plans::shorten(&mut status);
         show(&status);
+        if let Some(omitted) = omitted {
+            print(format!("\n{omitted} Choose one with --tenant, or list all with --json."));
+        }
         return Ok(Exit::Done);
     }
 
