@@ -6,6 +6,7 @@ import { request } from "./lib/api.js";
 import { focusHeading, keepFocus } from "./lib/focus.js";
 import { duration, number } from "./lib/format.js";
 import { html } from "./lib/html.js";
+import { hasPlans } from "./lib/plans.js";
 import { SLOW_MS, useClock, usePoll } from "./lib/poll.js";
 import { links, takeCode, useRoute } from "./lib/router.js";
 import { Caller, currentToken, signIn, signOut, useSession } from "./lib/session.js";
@@ -15,6 +16,8 @@ import { Handler } from "./views/handler.js";
 import { Handlers } from "./views/handlers.js";
 import { Overview } from "./views/overview.js";
 import { Connecting, SignIn } from "./views/sign-in.js";
+import { Tenant } from "./views/tenant.js";
+import { Tenants } from "./views/tenants.js";
 
 const CODE_REFUSED = "This link has expired or was already used. Run the command again.";
 
@@ -69,7 +72,12 @@ function Session() {
   if (!isReady) return html`<${Connecting} error=${caller.error ?? status.error} />`;
 
   return html`<${Caller.Provider} value=${caller.data}>
-    <${Header} caller=${caller.data} section=${route.segments[0]} total=${summary.data?.total} />
+    <${Header}
+      caller=${caller.data}
+      section=${route.segments[0]}
+      total=${summary.data?.total}
+      hasTenants=${hasPlans(status.data)}
+    />
     <main class=${status.error ? "stale" : ""}>
       ${status.error && html`<${ConnectionBanner} status=${status} />`}
       <${View} key=${route.path} route=${route} status=${status} summary=${summary} />
@@ -90,7 +98,7 @@ function useFocusOnNavigation(path) {
   }, [path]);
 }
 
-function Header({ caller, section, total }) {
+function Header({ caller, section, total, hasTenants }) {
   const current = (name) => (section === name ? "page" : undefined);
   const skip = (event) => {
     event.preventDefault();
@@ -108,6 +116,7 @@ function Header({ caller, section, total }) {
         Dead letters ${total > 0 && html`<span class="counter">${number(total)}</span>`}
       </a>
       <a href=${links.handlers} aria-current=${current("handlers")}>Handlers</a>
+      ${hasTenants && html`<a href=${links.tenants()} aria-current=${current("tenants")}>Tenants</a>`}
     </nav>
     <span class="caller"><${Text} value=${caller.name} />${caller.tenant && ` · ${caller.role}`}</span>
     <${Button} kind="quiet small" onClick=${() => signOut()}>Sign out<//>
@@ -151,6 +160,8 @@ function View({ route, status, summary }) {
   if (section === "handlers") {
     return html`<${Handler} name=${rest.join("/")} status=${status.data} />`;
   }
+  if (section === "tenants" && rest.length === 0) return html`<${Tenants} query=${route.query} />`;
+  if (section === "tenants" && rest.length === 1) return html`<${Tenant} name=${rest[0]} />`;
 
   return html`<${PageHeader} title="Page not found" />
     <p><a href=${links.overview}>Go to the overview</a></p>`;

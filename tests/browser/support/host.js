@@ -84,11 +84,11 @@ export class Host {
 
   /**
    * `config` is TOML, which is appended to the table `[host]`. `store` is the URL of a PostgreSQL database that hosts
-   * share.
+   * share. With `isDurable`, the messages outlast a restart.
    */
-  constructor(config, { store } = {}) {
+  constructor(config, { store, isDurable } = {}) {
     const head = [
-      'embedded.mode = "memory"',
+      isDurable ? "" : 'embedded.mode = "memory"',
       "[host]",
       `admin.listen = "${this.#address}"`,
       'admin.token = { env = "PUMPHOUSE_TOKEN" }',

@@ -6,6 +6,9 @@ import { get } from "./api.js";
 export const FAST_MS = 2_000;
 export const SLOW_MS = 5_000;
 
+/** A search sends its request when the user hasn't typed for this long. */
+export const TYPING_PAUSE_MS = 300;
+
 /** How late an answer may be before the previous one counts as stale. */
 const GRACE_MS = 6_000;
 

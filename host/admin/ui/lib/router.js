@@ -10,6 +10,8 @@ export const links = {
   deadLetter: (id, filter) => withQuery(path`#/dead-letters/${id}`, filter),
   handlers: "#/handlers",
   handler: (name) => `#/handlers/${name.split("/").map(encodeURIComponent).join("/")}`,
+  tenants: (search) => withQuery("#/tenants", { search }),
+  tenant: (name) => path`#/tenants/${name}`,
 };
 
 /** Returns the fragment's `path`, its decoded `segments`, and its `query`. */

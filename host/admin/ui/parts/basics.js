@@ -5,6 +5,7 @@ import { isAllHandlers, tenantOf } from "../lib/bindings.js";
 import { escapeAll, INVISIBLE } from "../lib/bytes.js";
 import { capitalize, dateTime, number, shortDigest, shorten } from "../lib/format.js";
 import { html } from "../lib/html.js";
+import { isAllTenants } from "../lib/plans.js";
 import { links } from "../lib/router.js";
 import { useDenial } from "../lib/session.js";
 
@@ -54,6 +55,9 @@ export function Version({ digest }) {
 export function HandlerLink({ name }) {
   if (isAllHandlers(name)) {
     return html`<span class="muted">no handler (<${Text} value=${tenantOf(name)} max=${140} />)</span>`;
+  }
+  if (isAllTenants(name)) {
+    return html`<span class="muted"><${Text} value=${name} max=${140} /> (shared)</span>`;
   }
   return html`<a href=${links.handler(name)}><${Text} value=${name} max=${140} /></a>`;
 }

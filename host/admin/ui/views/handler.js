@@ -1,9 +1,24 @@
 // One handler: its versions, errors, logs and usage.
 
-import { handlersOf } from "../lib/bindings.js";
+import { useContext } from "preact/hooks";
+import { withQuery } from "../lib/api.js";
+import { handlersOf, tenantOf } from "../lib/bindings.js";
 import { html } from "../lib/html.js";
+import { hasPlans } from "../lib/plans.js";
+import { usePoll } from "../lib/poll.js";
 import { links } from "../lib/router.js";
-import { Card, Count, Empty, Notice, PageHeader, Text, Time, Version } from "../parts/basics.js";
+import { Caller } from "../lib/session.js";
+import {
+  Card,
+  Count,
+  Empty,
+  Loaded,
+  Notice,
+  PageHeader,
+  Text,
+  Time,
+  Version,
+} from "../parts/basics.js";
 import { Table } from "../parts/table.js";
 import { HandlerState } from "./handlers.js";
 import { Logs } from "./logs.js";
@@ -21,15 +36,30 @@ const REQUEST_COLUMNS = [
   { title: "Last", cell: (it) => html`<${Time} value=${it.at} />` },
 ];
 
-export function Handler({ name, status }) {
+export function Handler({ name, status: hostStatus }) {
+  // The operator's status lacks the tenants on plans that the host hasn't loaded.
+  const tenant = tenantOf(name);
+  const isOperator = !useContext(Caller).tenant;
+  const own = usePoll(isOperator ? withQuery("status", { tenant }) : null);
+  const isMissing = own.error?.status === 404;
+  const status = (!isMissing && own.data) || hostStatus;
+
   const handler = status.handlers.find((it) => it.name === name);
+  const isUnknown = !handler && (!isOperator || isMissing || Boolean(own.data));
+  const parents =
+    hasPlans(hostStatus) && handler
+      ? [
+          ["Tenants", links.tenants()],
+          [tenant, links.tenant(tenant)],
+        ]
+      : [["Handlers", links.handlers]];
   const heading = html`<${Text} value=${name} max=${140} />`;
 
   return html`
     <${PageHeader}
-      title=${handler ? name : "Unknown handler"}
+      title=${isUnknown ? "Unknown handler" : name}
       heading=${heading}
-      parents=${[["Handlers", links.handlers]]}
+      parents=${parents}
       subtitle=${handler && html`<${Subtitle} handler=${handler} />`}
     >
       ${
@@ -40,11 +70,13 @@ export function Handler({ name, status }) {
     ${
       handler
         ? html`<${Content} handler=${handler} status=${status} />`
-        : html`<div class="card">
-            <${Empty} title="Unknown handler">
-              This host doesn't have it, or your token can't see it.
-            <//>
-          </div>`
+        : isUnknown
+          ? html`<div class="card">
+              <${Empty} title="Unknown handler">
+                This host doesn't have it, or your token can't see it.
+              <//>
+            </div>`
+          : html`<${Loaded} result=${own} what="the handler" />`
     }
   `;
 }

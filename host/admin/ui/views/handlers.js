@@ -2,6 +2,8 @@
 
 import { isUndeployed } from "../lib/status.js";
 import { html } from "../lib/html.js";
+import { hasPlans } from "../lib/plans.js";
+import { links } from "../lib/router.js";
 import {
   Badge,
   Empty,
@@ -24,7 +26,8 @@ const COLUMNS = [
   { title: "Problem or last error", kind: "long", cell: (it) => html`<${LastProblem} ...${it} />` },
 ];
 
-export function Handlers({ status: { handlers } }) {
+export function Handlers({ status }) {
+  const { handlers } = status;
   const urgency = (it) => (it.problem ? 2 : it.canary_error || it.canary ? 1 : 0);
   const sorted = handlers.toSorted((a, b) => urgency(b) - urgency(a));
   const { rows, pager, search } = useSearch(sorted, "handlers", (it) => [it.name, it.digest]);
@@ -34,21 +37,27 @@ export function Handlers({ status: { handlers } }) {
     <div class="card">
       ${
         rows.length > 0
-          ? html`<${Table}
-              label="Handlers"
-              columns=${COLUMNS}
-              rows=${rows}
-              rowKey=${(it) => it.name}
-            />`
-          : handlers.length > 0
+          ? html`<${HandlerTable} rows=${rows} />`
+          : handlers.length > 0 || hasPlans(status)
             ? html`<${Empty} title="No handler matches" />`
             : html`<${Empty} title="No handlers">
                 The operator adds them to the configuration file.
               <//>`
       }
       ${pager}
+      ${
+        hasPlans(status) &&
+        html`<p class="card-footer note">
+          A tenant on a plan appears here only while this host has loaded it.
+          ${" "}<a href=${links.tenants()}>Find any tenant</a>
+        </p>`
+      }
     </div>
   `;
+}
+
+export function HandlerTable({ rows }) {
+  return html`<${Table} label="Handlers" columns=${COLUMNS} rows=${rows} rowKey=${(it) => it.name} />`;
 }
 
 export function HandlerState({ handler }) {

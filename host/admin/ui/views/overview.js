@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import { command, commandOf } from "../lib/commands.js";
 import { capitalize, count, duration, number, rate, sum } from "../lib/format.js";
 import { html } from "../lib/html.js";
+import { hasPlans, isAllTenants, mainSubscriptions, ownItemsFirst } from "../lib/plans.js";
 import { isFresh, SLOW_MS, useClock, usePoll } from "../lib/poll.js";
 import { links } from "../lib/router.js";
 import { queueWarnings, uncountedDestinations } from "../lib/status.js";
@@ -21,6 +22,7 @@ import {
 import { ActivityChart } from "../parts/charts.js";
 import { Table, usePages } from "../parts/table.js";
 import { PauseButton, Subscriptions, useActivity } from "./subscriptions.js";
+import { UrgentTenants, useTenants } from "./tenants.js";
 
 const FIRST_ITEMS = 5;
 const MORE_ITEMS = 25;
@@ -42,36 +44,43 @@ export function Overview({ status, summary }) {
   const attention = usePoll("status?attention=true", { intervalMs: SLOW_MS });
   const uncounted = uncountedDestinations(summary.data);
   const warnings = queueWarnings(subscriptions);
+  // The status lacks the tenants that no host has loaded, such as those that are paused.
+  const withTenants = hasPlans(status.data);
+  const tenants = useTenants(withTenants ? { attention: true, limit: FIRST_ITEMS } : null);
   const items = attention.data?.attention ?? [];
 
   const liveHosts = Math.max(1, hosts.filter((host) => !host.is_silent).length);
-  const perSecond = sum(subscriptions.map((it) => it.messages_per_second));
+  // A message of a shared subscription is counted again in its tenant's subscription.
+  const unshared = subscriptions.filter((it) => !isAllTenants(it.handler));
+  const perSecond = sum(unshared.map((it) => it.messages_per_second));
   const now = html`<span class="muted">${count(liveHosts, "host")} · ${rate(perSecond)}</span>`;
 
   return html`
     <${Headline}
       total=${items.length}
       level=${items[0]?.level}
-      sources=${[status, summary, attention]}
+      hasUrgentTenants=${tenants.hasAny}
+      sources=${[status, summary, attention, ...(withTenants ? [tenants.page] : [])]}
       isCertain=${uncounted.length === 0 && warnings.length === 0}
     />
     ${items.length === 0 && uncounted.length > 0 && html`<${Uncounted} names=${uncounted} />`}
     ${workers?.warnings.map((text) => html`<${IsolationWarning} text=${text} />`)}
-    ${items.length > 0 && html`<${Attention} items=${items} />`}
+    ${items.length > 0 && html`<${Attention} items=${ownItemsFirst(items, status.data)} />`}
+    <${UrgentTenants} list=${tenants} />
     <${Card} title="Last hour" tools=${now}>
       <${Loaded} result=${activity} what="the last hour">
         ${({ start, total }) => html`<${ActivityChart} start=${start} series=${total} />`}
       <//>
     <//>
-    <${Subscriptions} subscriptions=${subscriptions} />
+    <${Subscriptions} subscriptions=${mainSubscriptions(status.data)} />
     ${warnings.length > 0 && html`<${QueueWarnings} warnings=${warnings} />`}
     ${hosts.length > 1 && html`<${Hosts} hosts=${hosts} />`}
   `;
 }
 
-function Headline({ total, level, sources, isCertain }) {
+function Headline({ total, level, hasUrgentTenants, sources, isCertain }) {
   useClock();
-  const headline = decide(total, level, sources, isCertain);
+  const headline = decide(total, level, hasUrgentTenants, sources, isCertain);
   useTitle(total > 0 ? `(${number(total)}) Overview` : "Overview");
 
   return html`<div class="headline ${headline.level}" aria-live="polite">
@@ -84,8 +93,9 @@ function Headline({ total, level, sources, isCertain }) {
  * Chooses the headline's level and text. An empty list of problems is good news only if each of the
  * polled `sources` has answered recently.
  */
-function decide(total, level, sources, isCertain) {
+function decide(total, level, hasUrgentTenants, sources, isCertain) {
   if (total > 0) return { level, text: `${count(total, "thing needs", "things need")} attention` };
+  if (hasUrgentTenants) return { level: "warning", text: "Some tenants need attention" };
   if (sources.every(isFresh)) {
     return { level: "ok", text: isCertain ? "Everything is all right" : "No known problems" };
   }
@@ -109,7 +119,7 @@ function IsolationWarning({ text }) {
   return html`<p><${Text} value=${capitalize(text)} max=${300} />.</p>`;
 }
 
-function Attention({ items }) {
+export function Attention({ items }) {
   const [limit, setLimit] = useState(FIRST_ITEMS);
   const hidden = items.length - limit;
 
@@ -154,7 +164,7 @@ function Action({ item: { kind, subscription: name, handler, group, command: wor
     return link(group ? links.list({ group }) : links.groups({ handler }), "Show dead letters");
   }
   if (words.length > 0) return html`<${Command} text=${commandOf(words)} />`;
-  if (handler) return link(links.handler(handler), "Show handler");
+  if (handler && !isAllTenants(handler)) return link(links.handler(handler), "Show handler");
   return html`<${Command} text=${command("status", { subscription: name })} />`;
 }
 

@@ -8,12 +8,12 @@ import { isAllHandlers, tenantOf } from "../lib/bindings.js";
 import { PERIODS, toApiFilter } from "../lib/filter.js";
 import { capitalize, deadLetters, number } from "../lib/format.js";
 import { html } from "../lib/html.js";
-import { SLOW_MS, usePoll } from "../lib/poll.js";
+import { mainSubscriptions } from "../lib/plans.js";
+import { SLOW_MS, TYPING_PAUSE_MS, usePoll } from "../lib/poll.js";
 import { links } from "../lib/router.js";
 import { Button, Notice, Search, Text } from "../parts/basics.js";
 
 const REASONS = ["unacceptable", "delivery-error", "none"];
-const TYPING_PAUSE_MS = 300;
 const MAX_NOTICE_LINES = 3;
 
 /** Polls an address with a filter. Each request computes `since` from the current time. */
@@ -60,7 +60,7 @@ export function Filters({ filter, link, status }) {
       "subscription",
       "Subscription",
       "All subscriptions",
-      status.subscriptions.map((it) => it.name),
+      mainSubscriptions(status).map((it) => it.name),
     )}
     ${select("reason", "Reason", "Any reason", REASONS)}
     ${select("since", "Time of rejection", "Any time", PERIODS.keys(), describePeriod)}

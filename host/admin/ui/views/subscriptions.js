@@ -7,6 +7,7 @@ import { handlersOf, isAllHandlers } from "../lib/bindings.js";
 import { command } from "../lib/commands.js";
 import { capitalize, count, number, rate } from "../lib/format.js";
 import { html } from "../lib/html.js";
+import { isOnPlan } from "../lib/plans.js";
 import { refresh, usePoll } from "../lib/poll.js";
 import {
   Badge,
@@ -47,6 +48,7 @@ export function Subscriptions({ subscriptions }) {
   }
 
   const tools = (subscriptions.length > 1 || search.value) && html`<${Search} ...${search} />`;
+  const event = subscriptions.some(isOnPlan) ? "loads the tenant" : "starts";
   return html`<${Card} title="Subscriptions" tools=${tools}>
     ${
       rows.length === 0
@@ -62,7 +64,7 @@ export function Subscriptions({ subscriptions }) {
     ${pager}
     <div class="card-footer">
       <p class="note">
-        The counts start at 0 when a host starts. Waiting is measured about once a minute.
+        The counts start at 0 when a host ${event}. Waiting is measured about once a minute.
       </p>
       <${RoleNote} needs="operate" action="Pausing and resuming" />
     </div>

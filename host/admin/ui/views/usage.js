@@ -17,7 +17,8 @@ const COLUMNS = [
 export function Usage({ name, isShared }) {
   const handler = usePoll(handlerPath(name), { intervalMs: SLOW_MS });
   const tenant = usePoll(path`v1/tenants/${name.split("/")[0]}`, { intervalMs: SLOW_MS });
-  const scope = isShared ? "On this host only, since it started" : "Since the host started";
+  const event = tenant.data?.plan ? "loaded the tenant" : "started";
+  const scope = isShared ? `On this host only, since it ${event}` : `Since the host ${event}`;
 
   return html`<${Card} title="Usage and limits" tools=${html`<span class="muted">${scope}</span>`}>
     ${
