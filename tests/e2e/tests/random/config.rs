@@ -7,10 +7,10 @@ use rand::rngs::StdRng;
 
 use crate::brokers::{Broker, Queue};
 use crate::common::one_of;
-use crate::echo;
 use crate::features::{DedupKey, RetryLimit, SHORT_TTL};
 use crate::plan::Plan;
 use crate::sender::KEY_HEADER;
+use crate::{customers, echo};
 
 /// The highest `concurrency` of the orders.
 pub(crate) const MAX_CONCURRENCY: usize = 48;
@@ -68,6 +68,9 @@ pub(crate) fn text(plan: &Plan, broker: &dyn Broker, revision: Revision, host: u
     }
     for source in plan.features.other_sources() {
         file.add_plain_subscription(source);
+    }
+    if plan.features.has_customers {
+        file.add_customers();
     }
     file.lines.join("\n")
 }
@@ -248,6 +251,26 @@ impl File<'_> {
         if features.has_short_ttl {
             self.add(format!("deduplicate.ttl = '{}s'", SHORT_TTL.as_secs()));
         }
+    }
+
+    fn add_customers(&mut self) {
+        let name = customers::NAME;
+        for plan in customers::PLANS {
+            // A short deadline gives a short lease in the backlogs.
+            self.add(format!("[plans.{plan}.limits]\nmemory = '16MiB'\nlog_rate = '1GiB'"));
+            self.add("deadline = '3s'\ncpu = '500ms'");
+            self.add_limit("concurrency", &[4, 2, 1]);
+
+            self.add(format!("[plans.{plan}.handlers.{name}.grants.settings]"));
+            self.add(format!(
+                "HANDLER = '{name}'\nCURRENT_NAME = '{plan}'\nHOST = '{}'",
+                self.host
+            ));
+        }
+
+        self.add(format!("[subscriptions.{name}]\ntenant = 'header:{KEY_HEADER}'"));
+        self.add(format!("handler = '{name}'\nretry.backoff = '300ms'\nretry.max_backoff = '1s'"));
+        self.add(self.broker.source(Queue::Customers));
     }
 
     fn add_plain_subscription(&mut self, source: Queue) {

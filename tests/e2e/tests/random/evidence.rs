@@ -13,6 +13,7 @@ use sha2::{Digest, Sha256};
 
 use crate::brokers::{Queue, Stored};
 use crate::config::original_name;
+use crate::customers;
 use crate::features::{DedupKey, RetryLimit};
 use crate::journal::{Journal, Period};
 use crate::protocol::{Body, Call, KEY_HEADER};
@@ -241,7 +242,10 @@ impl Evidence {
     fn add_logs(&mut self, run: &Run<'_>) {
         for log in run.machines.iter().flat_map(|machine| machine.env.logs()) {
             self.worker_failures.extend(log.with_message("worker failed"));
-            self.failed_calls.extend(log.with_message("handler failed"));
+            // A customer's fault must not excuse anything here.
+            let failures = log.with_message("handler failed").into_iter();
+            self.failed_calls
+                .extend(failures.filter(|line| !line.field("handler").ends_with(customers::NAME)));
             let repeats = log.with_message("call will be repeated").into_iter();
             self.aborted_calls.extend(
                 repeats.filter(|line| line.field("reason").starts_with("the host aborted")),
@@ -251,6 +255,9 @@ impl Evidence {
             for line in log.text().lines() {
                 let Ok(LogLine { context, text }) = serde_json::from_str(line) else { continue };
                 let Ok(call) = serde_json::from_str::<Call>(&text) else { continue };
+                if call.handler == customers::NAME {
+                    continue;
+                }
                 let history = self.history_mut(call.number, &call.handler);
                 match context.as_str() {
                     "began" => history.calls.push(call),

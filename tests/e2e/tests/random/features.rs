@@ -77,6 +77,8 @@ pub(crate) struct Features {
     pub(crate) has_workers: bool,
     /// Whether each host has so little memory that it aborts calls of the orders. It needs root.
     pub(crate) has_short_memory: bool,
+    /// Whether tenants on plans get messages from a shared subscription.
+    pub(crate) has_customers: bool,
 }
 
 /// The key for deduplication.
@@ -156,6 +158,7 @@ impl Features {
             has_batches: false,
             has_socket: false,
             has_short_memory: false,
+            has_customers: false,
             has_sns_trigger: false,
             reads_cloud_event: false,
             has_service_accounts: false,
@@ -188,7 +191,8 @@ impl Features {
     }
 
     pub(crate) fn sources(&self) -> impl Iterator<Item = Queue> + use<> {
-        [Queue::Orders].into_iter().chain(self.other_sources())
+        let customers = self.has_customers.then_some(Queue::Customers);
+        [Queue::Orders].into_iter().chain(self.other_sources()).chain(customers)
     }
 
     /// The destinations, and then the sources.
@@ -196,7 +200,7 @@ impl Features {
         Queue::DESTINATIONS.into_iter().chain(self.sources())
     }
 
-    /// All sources except the orders. They get only good messages.
+    /// All sources except those of the orders and the customers. They get only good messages.
     pub(crate) fn other_sources(&self) -> impl Iterator<Item = Queue> + use<> {
         [Queue::Sibling, Queue::Neighbour].into_iter().chain(self.has_twin.then_some(Queue::Twin))
     }
@@ -272,6 +276,7 @@ impl Features {
             (self.uses_store_queue, "store-queue"),
             (self.has_defaults, "defaults"),
             (self.has_twin, "twin"),
+            (self.has_customers, "customers"),
             (self.has_workers, "isolation"),
         ];
         tags.extend(switches.iter().filter(|(is_on, _)| *is_on).map(|(_, tag)| tag.to_string()));

@@ -14,6 +14,7 @@ mod brokers;
 mod checker;
 mod common;
 mod config;
+mod customers;
 mod databases;
 mod echo;
 mod evidence;
@@ -96,6 +97,10 @@ const FIXED_RUNS: [(u64, &str); 16] = [
     (0, "embedded,isolation,no-database,no-shared-store,defaults,kill,redrive,discard"),
 ];
 
+/// The fixed runs that get customers: three hosts with PostgreSQL, and one with SQLite. The others
+/// get none, because the hosts must compile each customer's code.
+const SEEDS_WITH_CUSTOMERS: [u64; 2] = [1_969, 8_450];
+
 const DEFAULT_TAGS: &str = "isolation,hosts=2,publishes,kill,redrive";
 
 const MESSAGES: u64 = 180;
@@ -149,6 +154,7 @@ fn fixed_trial(number: usize, first_seed: u64, tags: &'static str) -> Trial {
         plan.features.has_short_memory = false;
         // They cover each broker's own destinations for dead letters.
         plan.features.uses_store_queue = plan.features.has_defaults;
+        plan.features.has_customers = SEEDS_WITH_CUSTOMERS.contains(&first_seed);
         run_and_check(&plan)
     })
 }
@@ -184,7 +190,10 @@ fn run_and_check(plan: &Plan) -> Result<(), Failed> {
     let run = Run::new(plan);
     let verdict = catch_unwind(AssertUnwindSafe(|| {
         run.execute();
-        checker::check(&plan.features, &run.collect_evidence())
+        let customer_figures = customers::check(&run);
+        let (mut figures, report) = checker::check(&plan.features, &run.collect_evidence());
+        figures.add_all(&customer_figures);
+        (figures, report)
     }));
 
     let report = match verdict {

@@ -18,6 +18,9 @@ use crate::steps::{
     USE_UP_QUOTA,
 };
 
+/// The brokers whose adapters have a source for the customers.
+const CUSTOMER_BROKERS: [&str; 5] = ["embedded", "kafka", "pgmq", "redis", "sqs"];
+
 const MIN_ROUNDS: usize = 6;
 const MAX_MESSAGES_OF_A_ROUND: usize = 1_000;
 
@@ -123,7 +126,16 @@ impl Plan {
         if random.random_bool(0.25) {
             rounds.insert(random.random_range(1..=rounds.len()), vec![&USE_UP_QUOTA]);
         }
-        Self { seed, messages, rounds, features: Features { has_own_commits, charges, ..features } }
+        let features = Features { has_own_commits, charges, ..features };
+        let mut plan = Self { seed, messages, rounds, features };
+
+        // The customers and their backlogs are in the store, and their workers need memory.
+        plan.features.has_customers = CUSTOMER_BROKERS.contains(&plan.features.broker.name)
+            && has_one_store
+            && !loses_store
+            && !has_short_memory
+            && plan.random_for("customers").random_bool(0.5);
+        plan
     }
 
     /// Random numbers that depend only on the seed and their purpose.

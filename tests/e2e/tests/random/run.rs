@@ -19,6 +19,7 @@ use rand::{RngExt, SeedableRng};
 use crate::brokers::{Broker, Queue};
 use crate::common::{RECOVERY_TIMEOUT, block_on, happens_within, sleep_ms};
 use crate::config::{self, Revision};
+use crate::customers::{self, Customers};
 use crate::databases::Databases;
 use crate::features::Features;
 use crate::journal::{Effect, Journal, Period, Promise, StepRecord, Suspicion, Violation};
@@ -51,6 +52,7 @@ pub(crate) struct Run<'a> {
     pub(crate) journal: Mutex<Journal>,
     pub(crate) revision: Mutex<Revision>,
     pub(crate) operator: Mutex<steps::OperatorState>,
+    pub(crate) customers: Customers,
 }
 
 impl<'a> Run<'a> {
@@ -84,6 +86,7 @@ impl<'a> Run<'a> {
             journal: Mutex::default(),
             revision: Mutex::default(),
             operator: Mutex::default(),
+            customers: Customers::default(),
         }
     }
 
@@ -98,13 +101,18 @@ impl<'a> Run<'a> {
         self.journal.lock().ready_at = Timestamp::now();
 
         let orders = (self.plan.messages - self.plan.backlog()).div_ceil(self.plan.rounds.len());
-        let is_moving = self.plan.rounds.iter().all(|steps| {
-            self.run_round(steps, orders, random);
-            self.wait_for_depth(Queue::Orders, MAX_BACKLOG.max(2 * orders))
+        let is_moving = customers::accompany(self, || {
+            self.plan.rounds.iter().all(|steps| {
+                self.run_round(steps, orders, random);
+                self.wait_for_depth(Queue::Orders, MAX_BACKLOG.max(2 * orders))
+            })
         });
 
         if is_moving && self.features.sources().all(|source| self.wait_for_depth(source, 0)) {
             self.take_step(&steps::FINISH, random);
+            if self.features.has_customers {
+                customers::finish(self);
+            }
         }
         if self.features.uses_store_queue {
             let exported = steps::export(self);

@@ -66,6 +66,8 @@ pub(crate) enum Queue {
     Twin,
     /// The source of another tenant, which does nothing wrong.
     Neighbour,
+    /// The source of the shared subscription.
+    Customers,
     DeadLetters,
     Invalid,
     /// The handlers of the orders publish here.
@@ -86,6 +88,7 @@ impl Queue {
             Self::Orders => "orders",
             Self::Sibling => "sibling",
             Self::Neighbour => "neighbour",
+            Self::Customers => "customers",
             Self::DeadLetters => "dead-letters",
             Self::Twin => "twin",
             Self::Invalid => "invalid",

@@ -76,7 +76,7 @@ impl Broker for Pgmq {
     }
 
     fn source(&self, queue: Queue) -> String {
-        let ordered = self.is_ordered && queue == Queue::Orders;
+        let ordered = self.is_ordered && matches!(queue, Queue::Orders | Queue::Customers);
         format!("source.pgmq = {{ queue = '{}', ordered = {ordered} }}", queue.name())
     }
 

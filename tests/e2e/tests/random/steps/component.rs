@@ -25,7 +25,7 @@ static GUEST: LazyLock<(Vec<u8>, usize)> = LazyLock::new(|| {
 
 /// Returns a component that logs this version, with `padding` additional bytes. Components that
 /// differ only in their padding have different digests, but behave the same.
-pub(super) fn build(version: u32, padding: usize) -> Vec<u8> {
+pub(crate) fn build(version: u32, padding: usize) -> Vec<u8> {
     let (mut bytes, digits) = GUEST.clone();
     bytes[digits..][..4].copy_from_slice(format!("{version:04}").as_bytes());
 

@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use crate::brokers::{Stored, text_fields};
 use crate::config::original_name;
+use crate::customers;
 use crate::journal::{Period, Redriven};
 use crate::machine::Machine;
 use crate::protocol::{Body, PERMANENT, TEMPORARY};
@@ -66,7 +67,9 @@ pub(super) fn discard(run: &Run<'_>, random: &mut StdRng) {
 pub(crate) fn export(run: &Run<'_>) -> Vec<Stored> {
     let output = run_job(&run.machines[0], &["export", "--all"]);
     let is_in_store = |message: &Value| message["source"].as_str().unwrap().starts_with("store ");
-    json_lines(&output.stdout).filter(is_in_store).map(|message| to_stored(&message)).collect()
+    let stored = json_lines(&output.stdout).filter(is_in_store).map(|message| to_stored(&message));
+    let number_of = |it: &Stored| serde_json::from_str::<Body>(&it.body).unwrap().number;
+    stored.filter(|it| !customers::has_number(number_of(it))).collect()
 }
 
 fn run_redrive(run: &Run<'_>, machine: &Machine, arguments: &[&str]) {
@@ -91,14 +94,17 @@ fn run_job(machine: &Machine, arguments: &[&str]) -> Output {
     output
 }
 
-/// Returns the ids of the first 1,000 dead letters that the host knows. Also remembers the message
-/// and the handler of each, so that a redrive's results can be matched to them.
+/// Returns the ids of the first 1,000 dead letters that the host knows, without the customers'. Also
+/// remembers the message and the handler of each, so that a redrive's results can be matched to them.
 fn list(run: &Run<'_>, machine: &Machine) -> Vec<String> {
     let page = machine.get("/v1/dead-letters?limit=1000");
     let known = &mut run.operator.lock().dead_letters;
 
     let mut ids = Vec::new();
     for entry in page["entries"].as_array().into_iter().flatten() {
+        if entry["subscription"].as_str().is_some_and(|it| it.starts_with(customers::NAME)) {
+            continue;
+        }
         let id = entry["id"].as_str().unwrap().to_owned();
         if !known.contains_key(&id) {
             let dead_letter = machine.get(&format!("/v1/dead-letters/{id}"));

@@ -3,7 +3,7 @@
 //! it may have on messages.
 
 mod cluster;
-mod component;
+pub(crate) mod component;
 mod dead_letters;
 mod delays;
 mod deploying;
