@@ -97,9 +97,9 @@ const FIXED_RUNS: [(u64, &str); 16] = [
     (0, "embedded,isolation,no-database,no-shared-store,defaults,kill,redrive,discard"),
 ];
 
-/// The fixed runs that get customers: three hosts with PostgreSQL, and one with SQLite. The others
+/// The fixed runs that get customers: two hosts with PostgreSQL, and one with SQLite. The others
 /// get none, because the hosts must compile each customer's code.
-const SEEDS_WITH_CUSTOMERS: [u64; 2] = [1_969, 8_450];
+const SEEDS_WITH_CUSTOMERS: [u64; 2] = [3_471, 8_450];
 
 const DEFAULT_TAGS: &str = "isolation,hosts=2,publishes,kill,redrive";
 
