@@ -47,6 +47,7 @@ fill() {
     if [ "$kind" = shared ]; then
         pumphouse publish ledger --header order=1 --body '{"do":"publish","to":"events","body":"booked","key":"k","content_type":"text/plain","headers":{"a":"b"}}'
     fi
+    fill_plans
     sleep 15
 
     pumphouse pause orders
@@ -55,13 +56,29 @@ fill() {
     pumphouse publish orders --key k --header order=3 --body '{"do":"log","text":"done"}'
 }
 
+fill_plans() {
+    for name in ann bob cy; do pumphouse tenants add $name --plan free; done
+    pumphouse deploy --handler ann/deployed "$inputs/ack.wasm"
+    printf 'a secret on a plan' | pumphouse secrets set --handler ann/deployed PASSWORD
+    pumphouse publish events --header customer=ann --body '{"do":"ack"}'
+    sleep 10
+    pumphouse pause events@ann
+    for _ in 1 2; do
+        pumphouse publish events --header customer=ann --key k --body '{"do":"log","text":"waited"}'
+    done
+    pumphouse tenants erase bob
+    pumphouse tenants suspend cy
+}
+
 # Leaves out the processor time, which grows whenever a host starts.
 record_answers() {
     local letter
     letter=$(get /v1/dead-letters | jq -r '.entries[0].id')
     for path in tokens 'usage?since=2000-01-01&until=2200-01-01' "dead-letters/$letter" queues/{orders,dead}/messages \
-        handlers/acme/{deployed/{versions,settings,secrets},first/logs}; do
-        get "/v1/$path" | jq "{\"/v1/$path\": .} | del(.[].tenants[]?.cpu_seconds)"
+        handlers/acme/{deployed/{versions,settings,secrets},first/logs} handlers/ann/deployed/{versions,secrets} \
+        tenants/{ann,cy}; do
+        get "/v1/$path" | jq "{\"/v1/$path\": .} | del(.[].tenants[]?.cpu_seconds)" |
+            jq 'map_values(if has("plan") then {plan, state, backlog, is_paused} else . end)'
     done | jq -s add > "$out/answers.json"
 }
 
@@ -79,6 +96,18 @@ dump_postgres() {
     pg_dump --inserts --no-owner "$2" | grep -vE '^(--|\\|SET .*timeout|$)' > "$out/$1.sql"
 }
 
+cat > "$samples/plans.toml" << 'END'
+
+[plans.free.handlers]
+deployed = {}
+events.component = "conformance.wasm"
+
+[subscriptions.events]
+source.embedded.queue = "customers"
+tenant = "header:customer"
+handler = "events"
+END
+
 psql -q "postgres://postgres@$1" -c "CREATE USER ledger PASSWORD 'ledger'" \
     -c 'CREATE DATABASE ledger OWNER ledger' -c 'CREATE DATABASE store'
 
@@ -90,7 +119,7 @@ for kind in single shared; do
     {
         printf '[host]\nadmin.listen = "%s"\nsecrets_key.env = "SECRETS_KEY"\n' $address
         if [ $kind = shared ]; then echo 'store.env = "STORE_URL"'; cat "$inputs/ledger.toml"; fi
-        cat "$inputs/common.toml"
+        cat "$inputs/common.toml" "$samples/plans.toml"
     } > pumphouse.toml
 
     pumphouse run &

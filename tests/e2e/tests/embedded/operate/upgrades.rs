@@ -21,7 +21,7 @@ const BROKER_FILE: &str = "broker/broker.sqlite";
 const FILES: [&str; 4] = [BROKER_FILE, "state.db", "dead-letters.db", "tenants.db"];
 
 /// The folders in `tests/frozen`, oldest first.
-const RELEASES: [&str; 4] = [FIRST_RELEASE, RELEASE_0_1, "store-18", "store-19"];
+const RELEASES: [&str; 5] = [FIRST_RELEASE, RELEASE_0_1, "store-18", "store-19", "store-20"];
 const FIRST_RELEASE: &str = "commit-2da0c860";
 /// Also has the configuration that all releases were recorded with.
 const RELEASE_0_1: &str = "release-0.1";
@@ -81,6 +81,10 @@ fn includes(new: &Value, old: &Value) -> bool {
 }
 
 fn start_and_continue(env: &TestEnv, release: &str, kind: &str) -> Host {
+    let plans = fs::read_to_string(sample_path(release, "plans.toml")).ok();
+    if let Some(plans) = &plans {
+        fs::write(env.config(), fs::read_to_string(env.config()).unwrap() + plans).unwrap();
+    }
     let _ = env.command("check", &["--connect"]).ok();
     // The host is ready only if it can load the deployed version and decrypt its secret.
     let host = env.start();
@@ -89,7 +93,13 @@ fn start_and_continue(env: &TestEnv, release: &str, kind: &str) -> Host {
     let answers: BTreeMap<String, Value> =
         serde_json::from_str(&sample(release, &format!("{kind}/answers.json"))).unwrap();
     for (path, old) in answers {
-        let new = get(&format!("{}{path}", env.admin())).unwrap().json();
+        let mut new = get(&format!("{}{path}", env.admin())).unwrap().json();
+        // One recorded message is due at the start, and the host may have counted its call by now.
+        if let Some(calls) = old.pointer("/tenants/0/calls").and_then(Value::as_u64)
+            && new["tenants"][0]["calls"] == calls + 1
+        {
+            new["tenants"][0]["calls"] = calls.into();
+        }
         assert!(includes(&new, &old), "{path} answers {new:#} instead of {old:#}");
     }
 
@@ -107,6 +117,11 @@ fn start_and_continue(env: &TestEnv, release: &str, kind: &str) -> Host {
     assert!(redrive.ends_with(&format!("{dead_letters} handled\n")), "{redrive}");
     assert!(env.peek("dead").is_empty());
     assert!(host.log.ids_with_text("repeated").is_empty());
+
+    if plans.is_some() {
+        let _ = env.command("resume", &["events@ann"]).ok();
+        host.wait_until(TIMEOUT, "the backlog", || host.log.ids_with_text("waited").len() == 2);
+    }
 
     let rollback = env.for_handler("acme/deployed", &["rollback"]).ok();
     // The first release didn't record which settings a version had.
@@ -243,7 +258,8 @@ pub(crate) mod shared {
             WINDOW own AS (PARTITION BY table_name ORDER BY ordinal_position)
             UNION SELECT indexdef FROM pg_indexes WHERE schemaname = 'pumphouse'
             UNION SELECT pg_get_triggerdef(oid) FROM pg_trigger WHERE NOT tgisinternal
-            UNION SELECT proname || prosrc FROM pg_proc WHERE pronamespace = 'pumphouse'::regnamespace
+            -- A sample has no empty lines.
+            UNION SELECT proname || replace(prosrc, E'\n\n', E'\n') FROM pg_proc WHERE pronamespace = 'pumphouse'::regnamespace
         ) AS lines (line)";
 
     /// A new server with an empty database for the store.
