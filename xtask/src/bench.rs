@@ -40,9 +40,15 @@ fn measure(arguments: &[&str]) -> Option<Result<()>> {
             Some(everyday(arguments.get(1..)?))
         }
         ["everyday" | "everyday-long" | "isolation" | "backlog", ..] => Some(everyday(arguments)),
+        ["customers", ..] => Some(customers(arguments)),
         [first, ..] if first.starts_with('-') => None,
         _ => Some(in_process(arguments)),
     }
+}
+
+fn customers(arguments: &[&str]) -> Result<()> {
+    guests::build_some(&["bench", "conformance"])?;
+    everyday(arguments)
 }
 
 /// Measures the program in `PUMPHOUSE_BINARY`, or else a release build with only the measured brokers.
@@ -55,7 +61,7 @@ fn everyday(arguments: &[&str]) -> Result<()> {
             run::run(build.args([
                 "--no-default-features",
                 "--features",
-                "sqs,pubsub,pgmq,rabbitmq,kafka,redis",
+                "sqs,pubsub,pgmq,rabbitmq,kafka,redis,postgres",
             ]))?;
             run::target().join("release/pumphouse")
         }

@@ -71,6 +71,8 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            compare a host with and without a process for each tenant
   bench backlog [ROW...] [--quick] [--write]
                            compare the cost of a message in a short queue and in a long one
+  bench customers [rate|delay|many]... [--quick]
+                           measure a host with 10,000 tenants on a plan; `many` needs root
   bench chart              draw the README's chart from docs/results/benchmarks.md;
                            the other `bench` commands redraw it too, if you pass `--write`
   hostile [NAME|--missing] measure the attacks of hostile handlers, and write docs/results/hostile.md;

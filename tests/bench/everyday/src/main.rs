@@ -8,6 +8,7 @@
 
 mod backlog;
 mod contestant;
+mod customers;
 mod delay;
 mod embedded;
 mod google;
@@ -34,6 +35,7 @@ use crate::setup::Setup;
 use crate::throughput::Outcome;
 
 const USAGE: &str = "usage: pumphouse-bench-everyday GROUP_OR_ROW... [--quick] [--write]
+       pumphouse-bench-everyday customers [rate|delay|many]... [--quick]
 
   PUMPHOUSE_BINARY       the program to measure; it needs the features of the rows' brokers
   PUMPHOUSE_BASELINE     another pumphouse program to compare it with
@@ -49,13 +51,17 @@ fn main() -> ExitCode {
         .skip(1)
         .partition(|argument| argument == "--quick" || argument == "--write");
     let has = |flag: &str| flags.iter().any(|given| given == flag);
-    let Some(rows) = rows::select(&names) else {
-        eprintln!("{USAGE}\n  row                   groups");
-        ROWS.iter().for_each(|row| eprintln!("  {:<21} {}", row.name, row.groups().join(", ")));
-        return ExitCode::from(64);
+    let result = match (names.split_first(), rows::select(&names)) {
+        (Some((first, parts)), _) if first == "customers" => customers::run(parts, has("--quick")),
+        (_, Some(rows)) => run(&rows, has("--quick"), has("--write")),
+        (_, None) => {
+            eprintln!("{USAGE}\n  row                   groups");
+            ROWS.iter().for_each(|row| eprintln!("  {:<21} {}", row.name, row.groups().join(", ")));
+            return ExitCode::from(64);
+        }
     };
 
-    match run(&rows, has("--quick"), has("--write")) {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("error: {error:#}");
