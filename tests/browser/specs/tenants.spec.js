@@ -42,7 +42,7 @@ test("the operator finds a tenant that isn't loaded, and a customer sees itself"
   await host.kill();
   await host.start();
 
-  expect(await host.run(["status"])).toContain("1 unloaded tenant is suspended");
+  expect(await host.run(["tenants"])).toMatch(/NOTES\nshop-39 .* suspended/);
   await signIn(page, host);
   await expect(rows(page, URGENT)).toHaveText([/shop-39\s*suspended/]);
   await expect(rows(page, "Subscriptions")).toHaveText([/\*\/events/]);

@@ -1,6 +1,6 @@
 // One tenant: what needs attention, its subscriptions and its handlers.
 
-import { get, path, withQuery } from "../lib/api.js";
+import { path, withQuery } from "../lib/api.js";
 import { count } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { SLOW_MS, usePoll } from "../lib/poll.js";
@@ -12,13 +12,11 @@ import { Attention } from "./overview.js";
 import { Subscriptions } from "./subscriptions.js";
 import { TenantState } from "./tenants.js";
 
-const START_PAUSE_MS = 500;
-
 export function Tenant({ name }) {
   const options = { intervalMs: SLOW_MS };
   const tenant = usePoll(path`v1/tenants/${name}`, options);
   const address = withQuery("status", { tenant: name, attention: true });
-  const status = usePoll(address, { ...options, load: (signal) => loadStatus(address, signal) });
+  const status = usePoll(address, options);
   const isUnknown = tenant.error?.status === 404;
 
   return html`
@@ -40,15 +38,6 @@ export function Tenant({ name }) {
           <//>`
     }
   `;
-}
-
-/** Asks again if a subscription is starting, because the request itself may have loaded the tenant. */
-async function loadStatus(address, signal) {
-  const status = await get(address, signal);
-  if (!status.subscriptions.some((it) => it.condition === "starting")) return status;
-
-  await new Promise((resolve) => setTimeout(resolve, START_PAUSE_MS));
-  return get(address, signal);
 }
 
 function Subtitle({ tenant }) {

@@ -52,7 +52,7 @@ pub(crate) fn tenants(arguments: &Tenants) -> Result<Exit> {
         }
         Some(TenantCommand::Erase { tenant }) => {
             client.send(Method::DELETE, &format!("/v1/tenants/{}/data", encode(tenant)))?;
-            print(format!("the data of {tenant} is erased; messages at brokers stay"));
+            print(format!("the data of {tenant} is erased; messages at external brokers stay"));
         }
     }
     Ok(Exit::Done)

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
-use pumphouse_admin::Status;
+use pumphouse_admin::{Status, Tenant};
 use pumphouse_config::{Config, HandlerConfig};
 use pumphouse_contract::names::{ALL_TENANTS, split_tenant_subscription, tenant_of};
 
@@ -32,9 +32,13 @@ pub(crate) fn find_handler(client: &Client, given: Option<&str>) -> Result<Strin
     };
 
     // The status of all tenants omits one on a plan while it isn't loaded.
-    let of_tenant = format!("/status?local=true&tenant={}", encode(tenant_of(&wanted)));
+    let tenant = encode(tenant_of(&wanted));
+    let of_tenant = format!("/status?local=true&tenant={tenant}");
     let status = match wanted.contains('/').then(|| client.get::<Status>(&of_tenant)) {
         Some(Ok(status)) => status,
+        Some(Err(error)) if client.get::<Tenant>(&format!("/v1/tenants/{tenant}")).is_ok() => {
+            return Err(error);
+        }
         Some(Err(_)) | None => client.local_status()?,
     };
 

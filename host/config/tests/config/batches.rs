@@ -26,7 +26,7 @@ fn the_default_concurrency_has_room_for_four_batches() {
 #[test]
 fn b_7_a_tenants_limit_counts_calls() {
     let text = with_subscription("batch.size = 100\n[tenants.acme.limits]\nconcurrency = 2");
-    assert_eq!(parse_valid(&text).effective_concurrency()["orders"].max_messages, 200);
+    assert_eq!(parse_valid(&text).effective_concurrency(None)["orders"].max_messages, 200);
 }
 
 #[test]

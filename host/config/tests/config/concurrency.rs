@@ -35,7 +35,7 @@ fn the_lowest_limit_applies_and_each_lower_one_gets_a_warning() {
         (&[(TENANT, 4)], 4, Some(TENANT), &[]),
     ] {
         let text = with(values);
-        let effective = &parse_valid(&text).effective_concurrency()["orders"];
+        let effective = &parse_valid(&text).effective_concurrency(None)["orders"];
         assert_eq!(effective.max_messages, max_messages, "{text}");
         assert_eq!(effective.limited_by.as_deref(), limited_by, "{text}");
 
@@ -56,7 +56,7 @@ fn a_handlers_connections_limit_its_calls() {
         ("concurrency = 32", "max_connections = 20", 20, Some(CONNECTIONS), Some(CONNECTIONS)),
     ] {
         let text = with_subscription(&format!("{subscription}\n{GRANT}{grant}\n"));
-        let effective = &parse_valid(&text).effective_concurrency()["orders"];
+        let effective = &parse_valid(&text).effective_concurrency(None)["orders"];
         assert_eq!(
             (effective.max_messages, effective.limited_by.as_deref()),
             (max_messages, limited_by)
@@ -75,7 +75,7 @@ fn the_smallest_tcp_rule_limits_a_handlers_calls() {
          tcp = [{ host = 'example.com:1' }, { host = 'example.com:2', max_connections = 2 }]\n",
     );
 
-    let effective = &parse_valid(&text).effective_concurrency()["orders"];
+    let effective = &parse_valid(&text).effective_concurrency(None)["orders"];
     assert_eq!((effective.max_messages, effective.limited_by.as_deref()), (2, Some(KEY)));
     assert_eq!(warnings(&text), [(KEY.to_owned(), Code::Concurrency)]);
 }

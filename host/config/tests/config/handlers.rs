@@ -211,7 +211,7 @@ fn the_lease_covers_the_sum_of_the_deadlines() {
 fn only_a_handler_that_gets_every_message_limits_the_concurrency() {
     let max_messages = |list: &str| {
         let config = parse_valid(&with(&format!("{list}\n[{SHIPPING}.limits]\nconcurrency = 2")));
-        config.effective_concurrency()["orders"].max_messages
+        config.effective_concurrency(None)["orders"].max_messages
     };
     assert_eq!(max_messages(BOTH), 2);
     assert_eq!(max_messages(&shipping_when("{ body.a = 1 }")), 16);

@@ -70,9 +70,7 @@ impl Deployer {
     }
 
     fn find(&self, name: &str) -> Result<Arc<ManagedHandler>> {
-        self.services
-            .handler(name)
-            .ok_or_else(|| host_error("the host is reloading its configuration"))
+        self.services.handler(name).ok_or_else(reloading)
     }
 
     fn find_uploads(&self, name: &str) -> Result<Arc<UploadFollower>> {
@@ -91,7 +89,7 @@ impl Deployer {
         stored.retain(|name, _| self.find_uploads(name).is_ok());
 
         let active = self.services.active_with(handler);
-        let limit = active.config.tenants.get(tenant).map_or(0, |it| it.storage);
+        let limit = active.config.tenants.get(tenant).ok_or_else(reloading)?.storage;
         Ok(Quota::new(limit, stored, handler, upload))
     }
 
@@ -373,6 +371,10 @@ fn describe(error: &ComponentError) -> DeploymentError {
     } else {
         DeploymentError::Unavailable(error.to_string())
     }
+}
+
+fn reloading() -> DeploymentError {
+    host_error("the host is reloading its configuration")
 }
 
 fn host_error(reason: &str) -> DeploymentError {

@@ -13,9 +13,11 @@ use pumphouse_reader::parser::string;
 use super::inspect::Inspector;
 use super::open::with_broker_info;
 use super::*;
+use crate::state_folder::last_known::LastKnownFile;
 use crate::subscriptions::active::ActiveConfig;
 use crate::subscriptions::depths;
 use crate::subscriptions::membership::Membership;
+use crate::tenant_data::TenantData;
 
 /// A made-up kind of broker. Each of its connections is a separate embedded broker in memory.
 #[derive(Clone, Default)]
@@ -146,8 +148,12 @@ async fn a_silent_connection_does_not_hide_the_depths_of_the_others() {
 
     let silent = config.subscriptions[1].clone();
     config.subscriptions.splice(..0, vec![silent; 100]);
+    let state = tempfile::tempdir().unwrap();
+    let store = pumphouse_sqlite::open_temporary(state.path()).unwrap();
+    let known = Arc::new(LastKnownFile::load(state.path()));
+    let data = Arc::new(TenantData::load(&config, &store, &known).await.unwrap());
     let active =
-        ActiveConfig::new(config, connections, BTreeMap::new(), &Membership::default(), None);
+        ActiveConfig::new(config, connections, BTreeMap::new(), data, &Membership::default(), None);
     assert_eq!(depths::of_sources(&active, None).await, [("a".to_owned(), 0)].into());
 }
 

@@ -126,7 +126,7 @@ impl Drop for RequestGuard {
 
 fn is_starting(subscription: &SubscriptionState) -> bool {
     match subscription.status().condition {
-        Condition::Starting => subscription.pump().is_none(),
+        Condition::Starting => true,
         Condition::Waiting => subscription.pump().is_none() && subscription.waits_for_loading(),
         _ => false,
     }
@@ -363,6 +363,10 @@ impl Awake {
         self.stopping.run_until_cancelled(life).await;
 
         self.go_to_sleep(&plans).await;
+        // A deployment may still be writing to the folder.
+        while self.has_requests() {
+            sleep(RETRY_INTERVAL).await;
+        }
         let _ = run_blocking(|| std::fs::remove_dir_all(folder)).await;
     }
 

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::names::tenant_of;
+use pumphouse_contract::names::{ALL_TENANTS, tenant_of};
 use pumphouse_contract::outcome::Counts;
 use pumphouse_store::timeline::{Figures, MinuteRow, minute_of};
 use tokio::time::Instant;
@@ -141,9 +141,13 @@ impl Recorder {
 
         let mut by_series = BTreeMap::from([(ALL.to_owned(), Figures::default())]);
         for (key, figures) in counts.chain(sources.iter().map(|(key, figures)| (key, *figures))) {
-            for series in [key.series(), total_series(Some(&key.tenant)), total_series(None)] {
+            for series in [key.series(), total_series(Some(&key.tenant))] {
                 by_series.entry(series).or_default().add_subscription(&figures);
             }
+            // A message that a shared subscription has moved counts when its tenant handles it.
+            let handled = if key.tenant == ALL_TENANTS { 0 } else { figures.counts.handled };
+            let figures = Figures { counts: Counts { handled, ..figures.counts }, ..figures };
+            by_series.entry(total_series(None)).or_default().add_subscription(&figures);
         }
 
         let minute = self.running_minute;

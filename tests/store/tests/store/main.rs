@@ -1,7 +1,12 @@
 //! Tests the guarantees of every store, on SQLite and on PostgreSQL, with two competing hosts.
 //! `shared.rs` tests the features that only the store in PostgreSQL has.
 
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
+#![expect(
+    clippy::unwrap_used,
+    clippy::panic,
+    clippy::indexing_slicing,
+    reason = "a test fails by panicking"
+)]
 
 /// Runs each of these functions on both stores. The tests go into the modules `quick` and
 /// `postgres`, whose names select them for those groups of `cargo xtask test`.

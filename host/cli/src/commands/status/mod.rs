@@ -49,7 +49,7 @@ pub(crate) fn status(arguments: &args::Status) -> Result<Exit> {
 
     let local_status = |client: &Client| {
         let subscription = arguments.subscription.as_deref().unwrap_or_default();
-        plans::read_when_started(|| client.local_status_with(subscription))
+        client.local_status_with(subscription)
     };
 
     if arguments.ready {
@@ -76,11 +76,8 @@ pub(crate) fn status(arguments: &args::Status) -> Result<Exit> {
     }
 
     let path = format!("/status?waiting=true&attention=true{of_tenant}");
-    let mut status = select(plans::read_when_started(|| client.get(&path))?)?;
+    let mut status = select(client.get(&path)?)?;
     if !arguments.json {
-        if arguments.subscription.is_none() {
-            plans::add_unloaded(&client, &mut status);
-        }
         let omitted = plans::shorten(&mut status);
         show(&status);
         if let Some(omitted) = omitted {

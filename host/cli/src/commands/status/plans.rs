@@ -2,11 +2,9 @@
 //! fill the operator's output, or fail the operator's readiness check.
 
 use std::collections::BTreeSet;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use pumphouse_admin::{AttentionItem, AttentionLevel, Status, Subscription, Tenant, TenantList};
+use pumphouse_admin::{AttentionItem, AttentionLevel, Status, Subscription, Tenant};
 use pumphouse_contract::names::{ALL_TENANTS, split_tenant_subscription, tenant_of};
 use serde_json::Value;
 
@@ -15,48 +13,6 @@ use crate::remote::client::{Client, encode};
 
 /// The text shows this many tenants on plans, and this many of their items that need attention.
 const MAX_SHOWN: usize = 10;
-
-/// How long the command waits for the subscriptions of a tenant that its request has loaded.
-const START_TIMEOUT: Duration = Duration::from_secs(2);
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
-
-/// Repeats a request for one tenant's status while its subscriptions start. The request itself may
-/// have loaded the tenant, which is no reason to report an error.
-pub(super) fn read_when_started(read: impl Fn() -> Result<Status>) -> Result<Status> {
-    let deadline = Instant::now() + START_TIMEOUT;
-    loop {
-        let status = read()?;
-        let mut on_plans = status.subscriptions.iter().filter(|it| tenant_on_plan(it).is_some());
-        let is_starting = on_plans.any(|it| it.condition == "starting");
-        if !is_starting || has_shared_subscription(&status) || Instant::now() >= deadline {
-            return Ok(status);
-        }
-        sleep(POLL_INTERVAL);
-    }
-}
-
-/// Adds an item about the tenants that need attention but aren't loaded, such as paused ones.
-pub(super) fn add_unloaded(client: &Client, status: &mut Status) {
-    if !has_shared_subscription(status) {
-        return;
-    }
-    // If the store fails, the status already says so.
-    let Ok(list) = client.get::<TenantList>("/v1/tenants?attention=true") else { return };
-
-    let loaded = loaded_tenants(status);
-    let unloaded = list.tenants.iter().filter(|it| it.plan.is_some() && !loaded.contains(&it.name));
-    let number = unloaded.count() as u64;
-    if number > 0 {
-        let at_least = if list.next.is_some() { "at least " } else { "" };
-        let verb = if number == 1 { "is suspended or has" } else { "are suspended or have" };
-        status.attention.get_or_insert_default().push(AttentionItem {
-            subject: format!("{at_least}{}", count(number, "unloaded tenant")),
-            text: format!("{verb} messages that can't be handled"),
-            command: vec!["tenants".to_owned()],
-            ..AttentionItem::default()
-        });
-    }
-}
 
 /// Removes the tenants on plans, unless the token belongs to one.
 pub(super) fn remove_for_operator(client: &Client, status: &mut Status) -> Result<()> {

@@ -126,14 +126,20 @@ impl Names {
                 &format!("handler={handler}"),
             ]),
             "list_handlers" => queries(&["", &format!("tenant={tenant}")]),
-            "read_usage" => queries(&[&format!("tenant={tenant}")]),
+            "read_usage" | "list_tokens" => queries(&[&format!("tenant={tenant}")]),
             "read_deliveries" => queries(&["", &format!("subscription={subscription}")]),
-            "read_activity" => queries(&["", &format!("subscriptions={subscription}")]),
-            "status" => queries(&["", "waiting=true"]),
+            "read_activity" => queries(&[
+                "",
+                &format!("subscriptions={subscription}"),
+                &format!("tenant={tenant}"),
+            ]),
+            "status" => queries(&["", "waiting=true", &format!("tenant={tenant}")]),
+            "list_tenants" => queries(&["", &format!("search={tenant}")]),
             "deploy" => vec![(format!("?digest={}", "0".repeat(64)), json!("no component"))],
             "roll_back" => bodies(&[json!({}), json!({ "version": "1" })]),
             "publish" | "publish_test_message" => bodies(&[json!({ "body": "" })]),
             "set_setting" | "set_secret" => bodies(&[json!({ "value": "long enough" })]),
+            "add_tenant" => bodies(&[json!({ "plan": "free" })]),
             "create_token" => bodies(&[json!({ "role": "operate" })]),
             "sign_in" => bodies(&[json!({ "code": tenant })]),
             name if operation.get("requestBody").is_some() => panic!("no body for {name}"),
@@ -251,7 +257,7 @@ fn another_tenant_learns_and_changes_nothing_with_any_operation() {
     for operation in &operations {
         for answer in answers(&victim, &own_token, operation) {
             let is_refused = matches!(answer.status, 401 | 403 | 404);
-            assert_eq!(is_refused, is_for_operator(&operation.1), "{operation:?}: {answer:?}");
+            assert_eq!(is_refused, is_for_operator(operation), "{operation:?}: {answer:?}");
         }
     }
 }
@@ -270,10 +276,10 @@ fn list_operations(env: &TestEnv) -> Vec<Operation> {
     all
 }
 
-fn is_for_operator(path: &str) -> bool {
-    ["/metrics", "/v1/queues", "/v1/tokens", "/v1/tenants/{name}/"]
-        .iter()
-        .any(|prefix| path.starts_with(prefix))
+fn is_for_operator((_, path, description): &Operation) -> bool {
+    let prefixes = ["/metrics", "/v1/queues", "/v1/tokens", "/v1/tenants/{name}/"];
+    prefixes.iter().any(|prefix| path.starts_with(prefix))
+        || description["operationId"] == "add_tenant"
 }
 
 fn a_tenant_redrives_its_own_dead_letters_but_not_those_in_a_shared_destination() {
