@@ -44,8 +44,10 @@ impl Push {
     /// The [`key_hash`] of one of the messages. `None` if it needn't stay in order.
     #[must_use]
     pub fn key_of(&self, tenant: &str, message: &Message) -> Option<Vec<u8>> {
-        let key = message.ordering_key.as_deref().filter(|_| self.is_ordered)?;
-        Some(key_hash(tenant, &self.queue, key))
+        if !self.is_ordered {
+            return None;
+        }
+        Some(key_hash(tenant, &self.queue, message.ordering_key.as_deref()?))
     }
 }
 

@@ -315,7 +315,8 @@ async fn a_newer_schema_is_refused_by_new_and_running_hosts() {
     execute(&url, "INSERT INTO pumphouse.migrations VALUES (99)").await;
 
     let at_start = try_open(&url).await.err().unwrap().to_string();
-    heartbeat(&running, "").await;
+    // The heartbeat reads the version. It fails if a new connection has read the version before.
+    let _ = running.cluster.as_ref().unwrap().heartbeat(String::new()).await;
     for error in [at_start, check_error(&running).await] {
         assert!(error.contains("schema version 99") && error.contains("upgrade"), "{error}");
     }
