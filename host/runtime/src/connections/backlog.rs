@@ -34,6 +34,8 @@ pub(crate) struct Backlog {
 pub(crate) struct BacklogSignals {
     /// Readers get messages only while this host has leased the tenant.
     is_open: AtomicBool,
+    /// False once a reader has found nothing since the last notification.
+    may_have_messages: AtomicBool,
     changed: Notify,
     /// When a message was last received or settled.
     used_at: Mutex<Instant>,
@@ -41,7 +43,12 @@ pub(crate) struct BacklogSignals {
 
 impl BacklogSignals {
     pub(crate) fn new() -> Self {
-        Self { is_open: false.into(), changed: Notify::new(), used_at: Mutex::new(Instant::now()) }
+        Self {
+            is_open: false.into(),
+            may_have_messages: false.into(),
+            changed: Notify::new(),
+            used_at: Mutex::new(Instant::now()),
+        }
     }
 
     pub(crate) fn set_open(&self, is_open: bool) {
@@ -52,7 +59,13 @@ impl BacklogSignals {
 
     /// Makes the waiting readers look for messages.
     pub(crate) fn notify(&self) {
+        self.may_have_messages.store(true, Ordering::SeqCst);
         self.changed.notify_waiters();
+    }
+
+    /// Whether this host has leased the tenant, and hasn't yet found its backlog empty.
+    pub(crate) fn may_have_messages(&self) -> bool {
+        self.is_open.load(Ordering::SeqCst) && self.may_have_messages.load(Ordering::SeqCst)
     }
 
     pub(crate) fn mark_used(&self) {
@@ -126,7 +139,9 @@ impl Reader {
         let received = store.receive(self.queue.clone(), request.max, request.lease).await;
         let received = received
             .map_err(|it| ReceiveError::Unavailable(self.queue.name.clone(), it.to_string()))?;
-        if !received.is_empty() {
+        if received.is_empty() {
+            signals.may_have_messages.store(false, Ordering::SeqCst);
+        } else {
             signals.mark_used();
         }
         Ok(received.into_iter().map(|it| to_delivery(it, lease)).collect())

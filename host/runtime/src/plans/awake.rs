@@ -1,7 +1,5 @@
-//! The life of one awake tenant: it is loaded, follows its row in the store, and goes to sleep.
+//! One awake tenant: it follows its row in the store, knows whether it is needed, and goes to sleep.
 
-use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -9,25 +7,19 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use pumphouse_config::Config;
-use pumphouse_contract::names::split_tenant_subscription;
-use pumphouse_contract::ports::Condition;
+use pumphouse_contract::ports::{Condition, SubscriptionStatus};
 use pumphouse_contract::settings::Rate;
 use pumphouse_contract::store::StoreError;
-use pumphouse_contract::with_causes;
 use pumphouse_store::backlogs::TenantQueue;
 use pumphouse_store::signups::{Release, Signup, SignupState};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::Plans;
-use crate::connections::backlog::{Backlog, BacklogSignals};
-use crate::connections::open::open_all;
-use crate::error::run_blocking;
-use crate::handlers::{self, ManagedHandlers, revokes_grant};
+use super::loaded::Loaded;
+use crate::connections::backlog::BacklogSignals;
+use crate::handlers::revokes_grant;
 use crate::services::Services;
-use crate::subscriptions::active::ActiveConfig;
-use crate::subscriptions::membership::Membership;
 use crate::subscriptions::subscription::SubscriptionState;
 
 /// How soon a tenant with messages is woken again if it has a problem, such as a version that doesn't
@@ -64,7 +56,7 @@ pub(super) struct Awake {
     loaded: watch::Sender<Option<Result<Arc<Loaded>, StoreError>>>,
     requests: AtomicUsize,
     stopped: Mutex<Option<Stopped>>,
-    stopping: CancellationToken,
+    pub(super) stopping: CancellationToken,
     /// Cancelled when another host can lease the tenant.
     pub(super) released: CancellationToken,
 }
@@ -73,14 +65,6 @@ pub(super) struct Awake {
 struct Wanted {
     signup: Signup,
     is_leased: bool,
-}
-
-struct Loaded {
-    active: Arc<ActiveConfig>,
-    /// The queue of each subscription.
-    queues: BTreeMap<String, TenantQueue>,
-    /// The revision that the handlers and the pauses have.
-    revision: Mutex<i64>,
 }
 
 struct Stopped {
@@ -106,10 +90,8 @@ impl RequestGuard {
         self.0.loaded()?.queues.get(subscription).cloned()
     }
 
-    /// Applies a change that this host has just written, without waiting for the next poll.
-    pub(super) fn follow(&self, plans: &Plans, signup: Signup) {
-        self.0.apply_pauses(&plans.services, &signup);
-        plans.follow(&self.0, Some(signup));
+    pub(super) fn tenant(&self) -> &Arc<Awake> {
+        &self.0
     }
 
     pub(super) fn is_starting(&self, services: &Services) -> bool {
@@ -134,23 +116,11 @@ fn is_starting(subscription: &SubscriptionState) -> bool {
 
 // The methods that the scheduler and the requests call.
 impl Awake {
-    /// `None` if the tenant is being erased, if the file lacks its plan, or if the host is stopping.
-    pub(super) fn start(plans: &Arc<Plans>, signup: Signup) -> Option<Arc<Self>> {
-        let registry = &plans.services.registry;
-        let (file, name) = (registry.active(), signup.name.clone());
-        if signup.state == SignupState::Erasing
-            || registry.closing.is_cancelled()
-            || file.config.tenants.contains_key(&name)
-        {
-            return None;
-        }
-        let config = file.config.for_tenant(&name, &signup.plan)?;
-        plans.services.metering.wake(&name, signup.id, config.tenants.get(&name)?.monthly);
-
-        let tenant = Arc::new(Self {
-            name,
+    pub(super) fn new(signup: Signup, config: Config) -> Arc<Self> {
+        Arc::new(Self {
+            name: signup.name.clone(),
             since: Instant::now(),
-            config: config.clone(),
+            config,
             signals: Arc::new(BacklogSignals::new()),
             wanted: watch::Sender::new(Wanted { signup, is_leased: false }),
             loaded: watch::Sender::new(None),
@@ -158,10 +128,7 @@ impl Awake {
             stopped: Mutex::default(),
             stopping: CancellationToken::new(),
             released: CancellationToken::new(),
-        });
-        let life = tenant.clone().run(plans.clone(), file, config);
-        tokio::spawn(plans.dropped.clone().run_until_cancelled_owned(life));
-        Some(tenant)
+        })
     }
 
     pub(super) fn begin_request(self: &Arc<Self>) -> RequestGuard {
@@ -251,7 +218,11 @@ impl Awake {
     /// How long the tenant has had no message and no request. Zero while it has one.
     pub(super) fn idle_time(&self, services: &Services) -> Duration {
         let Some(loaded) = self.loaded() else { return Duration::ZERO };
-        let is_busy = |it: &Arc<SubscriptionState>| it.status().in_flight > 0 || is_starting(it);
+        let is_busy = |subscription: &Arc<SubscriptionState>| {
+            let SubscriptionStatus { in_flight, condition, .. } = subscription.status();
+            let is_receiving = condition == Condition::Running && self.signals.may_have_messages();
+            in_flight > 0 || is_receiving || is_starting(subscription)
+        };
         if self.has_requests() || self.subscriptions(services).iter().any(is_busy) {
             self.signals.mark_used();
         }
@@ -306,14 +277,18 @@ impl Awake {
             revision: loaded.as_ref().map_or(signup.revision, |it| *it.revision.lock()),
             open_queues: Vec::new(),
             retry_after: loaded.is_none().then_some(RETRY_INTERVAL),
-            configuration: super::circumstances(services),
+            configuration: circumstances(services),
         };
 
+        let is_deployed = |subscription: &SubscriptionState| {
+            loaded.as_ref().is_some_and(|it| it.is_deployed(&subscription.config.handler_name()))
+        };
         for (name, queue) in loaded.iter().flat_map(|it| &it.queues) {
             let Some(subscription) = services.registry.get(name) else { continue };
             let retry_after = match subscription.status().condition {
                 // The end of these changes the tenant's revision, or the circumstances.
-                Condition::Undeployed | Condition::Paused => continue,
+                Condition::Undeployed if !is_deployed(&subscription) => continue,
+                Condition::Paused => continue,
                 _ if signup.pauses.contains_key(&queue.name) => continue,
                 Condition::OverQuota => until_next_day(services),
                 Condition::Waiting => RETRY_AFTER_PROBLEM,
@@ -327,7 +302,7 @@ impl Awake {
         release
     }
 
-    fn apply_pauses(&self, services: &Services, signup: &Signup) {
+    pub(super) fn apply_pauses(&self, services: &Services, signup: &Signup) {
         self.loaded().inspect(|loaded| loaded.apply_pauses(services, signup));
     }
 }
@@ -337,114 +312,29 @@ fn until_next_day(services: &Services) -> Duration {
     DAY.saturating_sub(Duration::from_secs(today))
 }
 
-impl Loaded {
-    fn apply_pauses(&self, services: &Services, signup: &Signup) {
-        for (subscription, queue) in &self.queues {
-            let paused_by = signup.pauses.get(&queue.name).copied();
-            services.registry.set_paused_on_plan(subscription, paused_by);
-        }
-    }
-}
-
 // The tenant's task.
 impl Awake {
-    async fn run(self: Arc<Self>, plans: Arc<Plans>, file: Arc<ActiveConfig>, config: Config) {
-        let folder = plans.folder.join(format!("{:x}", rand::random::<u64>()));
-        let life = async {
-            match self.load(&plans, file, config, &folder).await {
-                Ok(loaded) => self.follow_store(&plans.services, &loaded).await,
-                Err(error) => {
-                    tracing::warn!(tenant = self.name, %error, "tenant not loaded");
-                    self.loaded.send_replace(Some(Err(error)));
-                    plans.stop(&self, Stop::Changed);
-                }
+    /// Lets the waiting requests go on, as soon as the subscriptions have started.
+    pub(super) async fn finish_loading(&self, services: &Services, loaded: &Arc<Loaded>) {
+        let subscriptions =
+            Vec::from_iter(loaded.queues.keys().filter_map(|it| services.registry.get(it)));
+        let has_started = async {
+            while subscriptions.iter().any(|it| is_starting(it)) {
+                sleep(START_POLL_INTERVAL).await;
             }
         };
-        self.stopping.run_until_cancelled(life).await;
-
-        self.go_to_sleep(&plans).await;
-        // A deployment may still be writing to the folder.
-        while self.has_requests() {
-            sleep(RETRY_INTERVAL).await;
-        }
-        let _ = run_blocking(|| std::fs::remove_dir_all(folder)).await;
+        let _ = timeout(START_TIMEOUT, has_started).await;
+        self.signals.mark_used();
+        self.loaded.send_replace(Some(Ok(loaded.clone())));
     }
 
-    async fn load(
-        &self,
-        plans: &Plans,
-        file: Arc<ActiveConfig>,
-        config: Config,
-        folder: &Path,
-    ) -> Result<Arc<Loaded>, StoreError> {
-        let (services, signup) = (&plans.services, self.signup());
-        let Services { store, sandbox, registry, .. } = services;
-        let data = Arc::new(services.tenant_data.load_signup(store, &signup).await?);
-        services.metering.read_months().await?;
-        let queue_of = |(shared, name): (&String, &String)| {
-            let (tenant, tenant_id) = (self.name.clone(), signup.id);
-            (shared.clone(), TenantQueue { tenant, tenant_id, name: name.clone() })
-        };
-        let queues: BTreeMap<_, _> =
-            file.queue_names(&*store.scopes).await?.iter().map(queue_of).collect();
-
-        handlers::set_tenants(sandbox, &config, [&self.name]);
-        let loader = services.loader.for_tenant(data.clone(), folder.to_owned());
-        let names = Vec::from_iter(config.handlers.keys().cloned());
-        let handlers = loader.load(&config, &names, &ManagedHandlers::new()).await;
-        let handlers = handlers
-            .map_err(|it| StoreError { location: self.name.clone(), text: with_causes(&it) })?;
-
-        let limit = file.config.plans.get(&signup.plan).map(|plan| plan.backlog);
-        let backlog = Backlog {
-            store: store.backlogs.clone(),
-            clock: services.clock.clone(),
-            queues: queues.clone(),
-            plan: Arc::new([(signup.plan.clone(), limit)].into()),
-            signals: self.signals.clone(),
-        };
-        let connections = file.connections.for_tenant(&file.config, &self.name, backlog);
-        let names = Vec::from_iter(config.subscriptions.iter().map(|it| it.name.clone()));
-        let attempts = open_all(&names, &config, &connections).await;
-
-        // Only one host at a time runs the tenant, so its rates aren't divided.
-        let active =
-            ActiveConfig::new(config, connections, handlers, data, &Membership::default(), None);
-        let with_queue = |name: String| {
-            let queue = queues.get(split_tenant_subscription(&name)?.0)?.clone();
-            Some((name, queue))
-        };
-        let queues = names.into_iter().filter_map(with_queue).collect();
-        let loaded = Arc::new(Loaded { active, queues, revision: Mutex::new(signup.revision) });
-
-        // The lock keeps the tenant from being stopped halfway, which would leave parts behind.
-        let is_stopped = {
-            let _tenants = plans.tenants.lock();
-            if !self.is_stopping() {
-                registry.add_awake(&self.name, loaded.active.clone());
-                loaded.apply_pauses(services, &signup);
-                services.pumps.start_all(&loaded.active, attempts);
-            }
-            self.is_stopping()
-        };
-        if !is_stopped {
-            let subscriptions =
-                Vec::from_iter(loaded.queues.keys().filter_map(|it| registry.get(it)));
-            let has_started = async {
-                while subscriptions.iter().any(|it| is_starting(it)) {
-                    sleep(START_POLL_INTERVAL).await;
-                }
-            };
-            let _ = timeout(START_TIMEOUT, has_started).await;
-            self.signals.mark_used();
-            self.loaded.send_replace(Some(Ok(loaded.clone())));
-            plans.has_work.notify_one();
-        }
-        Ok(loaded)
+    pub(super) fn fail_loading(&self, error: StoreError) {
+        tracing::warn!(tenant = self.name, %error, "tenant not loaded");
+        self.loaded.send_replace(Some(Err(error)));
     }
 
     /// Applies each change of the tenant's row before the tenant gets messages. Never returns.
-    async fn follow_store(&self, services: &Services, loaded: &Loaded) {
+    pub(super) async fn follow_store(&self, services: &Services, loaded: &Loaded) {
         let mut changes = self.wanted.subscribe();
         loop {
             let Wanted { signup, is_leased } = changes.borrow_and_update().clone();
@@ -469,52 +359,53 @@ impl Awake {
         }
     }
 
-    async fn release_lease(&self, plans: &Plans) {
+    async fn release_lease(&self, services: &Services, host: i64) {
         let stopped = self.stopped.lock().as_ref().map(|it| (it.why, it.release.clone()));
         let (Some((why, mut release)), true) = (stopped, self.is_leased()) else { return };
         self.set_leased(false);
 
         // What has kept its messages waiting may be gone. A failed load keeps its delay.
-        let has_changed =
-            why != Stop::Unneeded || release.configuration != super::circumstances(&plans.services);
+        let has_changed = why != Stop::Unneeded || release.configuration != circumstances(services);
         if has_changed && self.loaded.borrow().as_ref().is_none_or(Result::is_ok) {
             release.retry_after = Some(Duration::ZERO);
         }
         // After a failure, the lease runs out.
-        let _ = plans.services.store.signups.release(plans.host, release).await;
-        plans.has_work.notify_one();
+        let _ = services.store.signups.release(host, release).await;
     }
 
-    async fn go_to_sleep(self: &Arc<Self>, plans: &Plans) {
-        let Services { sandbox, metering, timeline, .. } = &plans.services;
+    /// Call this after [`Self::stop`]. Waits for the running calls, and ends this `host`'s lease.
+    pub(super) async fn go_to_sleep(&self, services: &Services, host: i64) {
         let why = || self.stopped.lock().as_ref().map_or(Stop::Changed, |it| it.why);
         let subscriptions = self.stopped.lock().as_ref().map(|it| it.subscriptions.clone());
         let pumps = Vec::from_iter(subscriptions.iter().flatten().filter_map(|it| it.pump()));
 
         // A change mustn't make the tenant's other messages wait for its longest call.
         if why() != Stop::Unneeded {
-            self.release_lease(plans).await;
+            self.release_lease(services, host).await;
         }
         join_all(pumps.iter().map(|pump| pump.wait_until_finished())).await;
-        self.release_lease(plans).await;
+        self.release_lease(services, host).await;
 
         self.loaded().iter().flat_map(|it| it.active.handlers.values()).for_each(|it| it.unload());
         if why() == Stop::Erased {
-            subscriptions.iter().flatten().for_each(|subscription| timeline.collect(subscription));
-            plans.services.erase_activity(&self.name);
+            subscriptions
+                .iter()
+                .flatten()
+                .for_each(|subscription| services.timeline.collect(subscription));
+            services.erase_activity(&self.name);
         }
         // The sandbox forgets the tenant only when nothing refers to its handlers.
         self.loaded.send_if_modified(|loaded| loaded.take_if(|it| it.is_ok()).is_some());
         drop((self.stopped.lock().take(), subscriptions, pumps));
-
-        let mut tenants = plans.tenants.lock();
-        tenants.stopping.retain(|other| !Arc::ptr_eq(other, self));
-        let mut others = tenants.stopping.iter();
-        if !tenants.awake.contains_key(&self.name) && others.all(|it| it.name != self.name) {
-            metering.sleep(&self.name);
-            sandbox.release_tenant(&self.name);
-        }
-        self.released.cancel();
-        plans.has_work.notify_one();
     }
+}
+
+/// Describes what can block all tenants' queues: the file, and the pauses of shared subscriptions.
+/// When it changes, each tenant with blocked messages is woken once.
+pub(super) fn circumstances(Services { registry, .. }: &Services) -> String {
+    let file = registry.active();
+    let shared =
+        file.config.shared_subscriptions().map(|(subscription, _)| subscription.name.as_str());
+    let paused = Vec::from_iter(shared.filter(|name| registry.is_paused(name)));
+    format!("{} {}", registry.config_digest(), paused.join(" "))
 }

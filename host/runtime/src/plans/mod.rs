@@ -4,34 +4,41 @@
 //! due message *wakes* it: the host derives a configuration for it from its plan, and runs that like
 //! the file's. Only the host that has *leased* the tenant gives it messages.
 //!
-//! `awake.rs` has the life of one awake tenant, and `scheduler.rs` decides which tenants are awake.
-//! `signups.rs` adds, changes and erases tenants, and `catalog.rs` shows the sleeping ones to the
-//! dead-letter jobs.
+//! This file starts and stops the tenants. `awake.rs` has the state of one, and `loaded.rs` its parts.
+//! `scheduler.rs` decides which tenants are awake. `signups.rs` adds, changes and erases tenants, and
+//! `catalog.rs` shows the sleeping ones to the dead-letter jobs.
 
 mod awake;
 pub(crate) mod catalog;
+mod loaded;
 pub(crate) mod scheduler;
 pub(crate) mod signups;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use pumphouse_config::Config;
+use pumphouse_contract::names::is_name;
 use pumphouse_contract::store::StoreError;
-use pumphouse_store::signups::Signup;
+use pumphouse_store::signups::{Signup, SignupState};
 use tokio::sync::Notify;
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::awake::RequestGuard;
 use self::awake::{Awake, Stop};
+use self::loaded::Loaded;
 use crate::error::run_blocking;
 use crate::services::Services;
+use crate::subscriptions::active::ActiveConfig;
 
 /// The folder with the awake tenants' components, in the state folder. No tenant can have its name.
 const FOLDER: &str = "components/.awake";
+const REQUESTS_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The tenants on plans that this host has loaded.
 pub(crate) struct Plans {
@@ -88,7 +95,7 @@ impl Plans {
 
     pub(crate) async fn find(&self, name: &str) -> Result<Option<Signup>, StoreError> {
         // The store refuses some texts that no tenant can be called.
-        if !pumphouse_contract::names::is_name(name) || self.is_in_file(name) {
+        if !is_name(name) || self.is_in_file(name) {
             return Ok(None);
         }
         Ok(self.services.store.signups.get(vec![name.to_owned()]).await?.pop())
@@ -133,9 +140,90 @@ impl Plans {
             self.stop_locked(&mut tenants, &tenant, why);
         }
 
-        let tenant = Awake::start(self, signup)?;
+        let tenant = self.start(signup)?;
         tenants.awake.insert(tenant.name.clone(), tenant.clone());
         Some(then(&tenant))
+    }
+
+    /// `None` if the tenant is being erased, if the file lacks its plan, or if the host is stopping.
+    fn start(self: &Arc<Self>, signup: Signup) -> Option<Arc<Awake>> {
+        let (registry, name) = (&self.services.registry, &signup.name);
+        if signup.state == SignupState::Erasing
+            || registry.closing.is_cancelled()
+            || self.is_in_file(name)
+        {
+            return None;
+        }
+        let file = registry.active();
+        let config = file.config.for_tenant(name, &signup.plan)?;
+        self.services.metering.wake(name, signup.id, config.tenants.get(name)?.monthly);
+
+        let tenant = Awake::new(signup, config);
+        let life = self.clone().run(tenant.clone(), file);
+        tokio::spawn(self.dropped.clone().run_until_cancelled_owned(life));
+        Some(tenant)
+    }
+
+    /// The task of an awake tenant, from its load until it sleeps.
+    async fn run(self: Arc<Self>, tenant: Arc<Awake>, file: Arc<ActiveConfig>) {
+        let folder = self.folder.join(format!("{:x}", rand::random::<u64>()));
+        let serving = async {
+            if let Err(error) = self.serve(&tenant, file, &folder).await {
+                tenant.fail_loading(error);
+                self.stop(&tenant, Stop::Changed);
+            }
+        };
+        tenant.stopping.run_until_cancelled(serving).await;
+        tenant.go_to_sleep(&self.services, self.host).await;
+        self.forget(&tenant);
+
+        // A deployment may still be writing to the folder.
+        while tenant.has_requests() {
+            sleep(REQUESTS_POLL_INTERVAL).await;
+        }
+        let _ = run_blocking(|| std::fs::remove_dir_all(folder)).await;
+    }
+
+    /// Returns only if the tenant can't be loaded, or was stopped meanwhile.
+    async fn serve(
+        &self,
+        tenant: &Awake,
+        file: Arc<ActiveConfig>,
+        folder: &Path,
+    ) -> Result<(), StoreError> {
+        let (services, signup, config) = (&self.services, tenant.signup(), tenant.config.clone());
+        let (loaded, attempts) =
+            Loaded::open(services, (&file, config), &signup, tenant.signals.clone(), folder)
+                .await?;
+        // A reload's old configuration must not stay in memory for as long as the tenant does.
+        drop(file);
+
+        {
+            // The lock keeps the tenant from being stopped halfway, which would leave parts behind.
+            let _tenants = self.tenants.lock();
+            if tenant.is_stopping() {
+                return Ok(());
+            }
+            services.registry.add_awake(&tenant.name, loaded.active.clone());
+            loaded.apply_pauses(services, &signup);
+            services.pumps.start_all(&loaded.active, attempts);
+        }
+        tenant.finish_loading(services, &loaded).await;
+        self.has_work.notify_one();
+        tenant.follow_store(services, &loaded).await;
+        Ok(())
+    }
+
+    /// Frees the place of a tenant that has gone to sleep.
+    fn forget(&self, tenant: &Arc<Awake>) {
+        let (mut tenants, name) = (self.tenants.lock(), &tenant.name);
+        tenants.stopping.retain(|other| !Arc::ptr_eq(other, tenant));
+        if !tenants.awake.contains_key(name) && tenants.stopping.iter().all(|it| it.name != *name) {
+            self.services.metering.sleep(name);
+            self.services.sandbox.release_tenant(name);
+        }
+        tenant.released.cancel();
+        self.has_work.notify_one();
     }
 
     /// Applies what the store has just said about an awake tenant.
@@ -168,7 +256,7 @@ impl Plans {
 
     /// The tenants that are awake or going to sleep.
     fn all(&self) -> Vec<Arc<Awake>> {
-        let Tenants { awake, stopping, .. } = &*self.tenants.lock();
+        let Tenants { awake, stopping } = &*self.tenants.lock();
         awake.values().chain(stopping).cloned().collect()
     }
 
@@ -190,14 +278,4 @@ impl Plans {
         self.all().iter().for_each(|tenant| self.stop(tenant, Stop::Changed));
         join_all(self.all().iter().map(|tenant| tenant.released.cancelled())).await;
     }
-}
-
-/// Describes what can block all tenants' queues: the file, and the pauses of shared subscriptions.
-/// When it changes, each tenant with blocked messages is woken once.
-fn circumstances(Services { registry, .. }: &Services) -> String {
-    let file = registry.active();
-    let shared =
-        file.config.shared_subscriptions().map(|(subscription, _)| subscription.name.as_str());
-    let paused = Vec::from_iter(shared.filter(|name| registry.is_paused(name)));
-    format!("{} {}", registry.config_digest(), paused.join(" "))
 }

@@ -10,8 +10,8 @@ use pumphouse_contract::store::StoreError;
 use pumphouse_store::signups::Signup;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::awake::{Awake, Stop};
-use super::{Plans, circumstances};
+use super::Plans;
+use super::awake::{Awake, Stop, circumstances};
 use crate::error::run_blocking;
 
 /// The host may have one awake tenant for this much of its memory. A small handler's process takes

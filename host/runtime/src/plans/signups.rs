@@ -282,7 +282,9 @@ impl PlanTenants for SignupApi {
             let change = SignupChange::Pause { queue: queue.name, is_paused, by };
             let changed = self.services().store.signups.change(name.to_owned(), change).await?;
             let Some(signup) = changed else { return Ok(false) };
-            tenant.follow(&self.plans, signup);
+            // The tenant's task might apply the pause only after this request has ended.
+            tenant.tenant().apply_pauses(self.services(), &signup);
+            self.plans.follow(tenant.tenant(), Some(signup));
             self.plans.has_work.notify_one();
             Ok(true)
         })
