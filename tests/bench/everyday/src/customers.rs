@@ -29,6 +29,7 @@ struct Sizes {
     slow_tenants: usize,
     probes: usize,
     messages: usize,
+    flood_megabytes: usize,
     rounds: usize,
 }
 
@@ -38,6 +39,7 @@ const FULL: Sizes = Sizes {
     slow_tenants: 100,
     probes: 100,
     messages: 30_000,
+    flood_megabytes: 432,
     rounds: 3,
 };
 const QUICK: Sizes = Sizes {
@@ -46,14 +48,19 @@ const QUICK: Sizes = Sizes {
     slow_tenants: 2,
     probes: 3,
     messages: 200,
+    flood_megabytes: 8,
     rounds: 1,
 };
 
-/// Prints a row of the results for each figure. `parts` selects `rate`, `delay` and `many`.
+/// Prints a row of the results for each figure. `parts` selects `rate`, `delay`, `flood` and `many`.
 pub(crate) fn run(parts: &[String], is_quick: bool) -> Result<()> {
     let sizes = if is_quick { QUICK } else { FULL };
-    let all: [(&str, fn(&Sizes) -> Result<()>); _] =
-        [("rate", measure_rate), ("delay", measure_delay), ("many", measure_many)];
+    let all: [(&str, fn(&Sizes) -> Result<()>); _] = [
+        ("rate", measure_rate),
+        ("delay", measure_delay),
+        ("flood", measure_flood),
+        ("many", measure_many),
+    ];
     for (name, measure) in all {
         if parts.is_empty() || parts.iter().any(|part| part == name) {
             measure(&sizes)?;
@@ -109,9 +116,14 @@ fn send_all(env: &TestEnv, tenants: usize, count: usize, body: &str) -> Result<(
     })
 }
 
+fn acks(host: &Host, subscription: &str) -> f64 {
+    let labels = [("subscription", subscription), ("outcome", "ack")];
+    host.metrics().sum("pumphouse_deliveries_total", &labels)
+}
+
 fn wait_for_acks(host: &Host, subscription: &str, count: usize) -> Result<()> {
-    let (started, labels) = (Instant::now(), [("subscription", subscription), ("outcome", "ack")]);
-    while host.metrics().sum("pumphouse_deliveries_total", &labels) < count as f64 {
+    let started = Instant::now();
+    while acks(host, subscription) < count as f64 {
         ensure!(started.elapsed() < LONG_TIMEOUT, "not all messages were handled");
         sleep(POLL_INTERVAL.max(started.elapsed() / 100));
     }
@@ -155,22 +167,24 @@ fn measure_rate(sizes: &Sizes) -> Result<()> {
     Ok(())
 }
 
+/// The milliseconds from sending a message until its tenant has handled it.
+fn probe(env: &TestEnv, host: &Host, tenant: usize, key: usize) -> Result<f64> {
+    sleep(POLL_INTERVAL);
+    let (started, done_before) = (Instant::now(), host.log.done_ids().len());
+    let id = send(env, tenant, key, &done().to_string())?;
+    while !host.log.done_ids().iter().skip(done_before).any(|done| *done == id) {
+        ensure!(started.elapsed() < TIMEOUT, "the quiet tenant's message wasn't handled");
+        sleep(Duration::from_micros(250));
+    }
+    Ok(started.elapsed().as_secs_f64() * 1e3)
+}
+
 fn measure_delay(sizes: &Sizes) -> Result<()> {
     let (env, quiet) = (TestEnv::new(&shared("conformance")), sizes.slow_tenants);
     let host = env.start();
     let delay = || -> Result<f64> {
-        let mut delays = Vec::new();
-        for key in 0..sizes.probes {
-            sleep(POLL_INTERVAL);
-            let (started, done_before) = (Instant::now(), host.log.done_ids().len());
-            let id = send(&env, quiet, key, &done().to_string())?;
-            while !host.log.done_ids().iter().skip(done_before).any(|done| *done == id) {
-                ensure!(started.elapsed() < TIMEOUT, "the quiet tenant's message wasn't handled");
-                sleep(Duration::from_micros(250));
-            }
-            delays.push(started.elapsed().as_secs_f64() * 1e3);
-        }
-        median(delays.into_iter()).context("there were no messages")
+        let delays = (0..sizes.probes).map(|key| probe(&env, &host, quiet, key));
+        median(delays.collect::<Result<Vec<_>>>()?.into_iter()).context("there were no messages")
     };
 
     (0..=quiet).try_for_each(|tenant| sign_up(&env, tenant))?;
@@ -191,6 +205,37 @@ fn measure_delay(sizes: &Sizes) -> Result<()> {
         crowded / alone
     );
     host.kill();
+    Ok(())
+}
+
+fn measure_flood(sizes: &Sizes) -> Result<()> {
+    let grant = "\n[plans.free.handlers.events.grants.publish.next]\nembedded.queue = 'next'";
+    let (env, quiet) = (TestEnv::new(&(shared("conformance") + grant)), 1);
+    let host = env.start();
+    let slowest = |mut delays: Vec<f64>| {
+        delays.sort_by(f64::total_cmp);
+        delays.get(delays.len() * 95 / 100).copied().context("there were no messages")
+    };
+    (0..=quiet).try_for_each(|tenant| sign_up(&env, tenant))?;
+    send_all(&env, quiet + 1, quiet + 1, r#"{"do":"ack"}"#)?;
+    wait_for_acks(&host, "events@*", quiet + 1)?;
+    let alone = (0..sizes.probes).map(|key| probe(&env, &host, quiet, key));
+    let alone = slowest(alone.collect::<Result<_>>()?)?;
+
+    let command = json!({ "do": "publish", "to": "next", "bytes": 1_000_000, "times": 4 });
+    let (calls, acks_before) = (sizes.flood_megabytes / 4, quiet + 1 + sizes.probes);
+    let (started, mut delays) = (Instant::now(), Vec::new());
+    send_all(&env, 1, calls, &command.to_string())?;
+    while delays.is_empty() || acks(&host, "events@*") < (acks_before + calls + delays.len()) as f64
+    {
+        ensure!(started.elapsed() < LONG_TIMEOUT, "not all messages were handled");
+        delays.push(probe(&env, &host, quiet, delays.len())?);
+    }
+    let (seconds, crowded) = (started.elapsed().as_secs_f64(), slowest(delays)?);
+    println!(
+        "| 95th percentile of the delay while a neighbour publishes {} MB; alone | {crowded:.0} ms for {seconds:.1} s; {alone:.0} ms |",
+        sizes.flood_megabytes
+    );
     Ok(())
 }
 

@@ -89,23 +89,27 @@ impl Disk {
         let delayed_until = new.delay.map(|delay| self.clock.mono().plus(delay));
         let insert =
             Insert { bytes: new.size, queue_bytes: quota.queue_bytes(), admission: new.admission };
+        let turn = queue.wait_for_turn(new.size).await;
         let committed = self.writer.reserve_insert(insert).await?.commit(
             new,
             move |new, transaction| transaction.publish(queue_id, new),
-            move |new, insertion| match insertion? {
-                Insertion::DuplicateOf(id) => Ok(id),
-                Insertion::New(sequence) => {
-                    let id = new.message.id.clone();
-                    let fits_in_memory = quota.try_cache();
-                    let mut entry = Entry::new(new.message, new.published_at, quota);
-                    if !fits_in_memory {
-                        entry.message = None;
+            move |new, insertion| {
+                drop(turn);
+                match insertion? {
+                    Insertion::DuplicateOf(id) => Ok(id),
+                    Insertion::New(sequence) => {
+                        let id = new.message.id.clone();
+                        let fits_in_memory = quota.try_cache();
+                        let mut entry = Entry::new(new.message, new.published_at, quota);
+                        if !fits_in_memory {
+                            entry.message = None;
+                        }
+                        queue.update(|index| match delayed_until {
+                            Some(until) => index.push_scheduled(sequence, entry, until),
+                            None => index.push(sequence, entry, None),
+                        });
+                        Ok(id)
                     }
-                    queue.update(|index| match delayed_until {
-                        Some(until) => index.push_scheduled(sequence, entry, until),
-                        None => index.push(sequence, entry, None),
-                    });
-                    Ok(id)
                 }
             },
         );

@@ -11,14 +11,18 @@ use std::time::Duration;
 use parking_lot::{Mutex, RwLock};
 use pumphouse_contract::copy::{is_dead_letter, names};
 use pumphouse_contract::{Headers, Message, Mono, Timestamp};
-use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 use crate::quota::{Admission, Usage};
 use index::Index;
 
 /// How often the log says that a queue is full.
 const FULL_WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
+/// How many bytes of one queue's new messages may wait for the disk. All queues share each commit,
+/// so this limits how long one queue can delay the others.
+const MAX_UNWRITTEN_BYTES: u32 = 1 << 20;
 
 /// A message that is being published.
 pub(crate) struct NewMessage {
@@ -45,6 +49,7 @@ pub(crate) struct Queue {
     warned_full_at: Mutex<Option<Mono>>,
     index: Mutex<Index>,
     changed: Notify,
+    unwritten_bytes: Arc<Semaphore>,
 }
 
 impl Queue {
@@ -74,6 +79,12 @@ impl Queue {
             self.changed.notify_one();
         }
         result
+    }
+
+    /// Waits until a message of this size may go to the disk. Drop the result when it is there.
+    pub(crate) async fn wait_for_turn(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(MAX_UNWRITTEN_BYTES);
+        Arc::clone(&self.unwritten_bytes).acquire_many_owned(bytes).await.ok()
     }
 
     /// Whether to log now that the queue is full.
@@ -115,6 +126,7 @@ impl QueueMap {
             warned_full_at: Mutex::default(),
             index: Mutex::default(),
             changed: Notify::new(),
+            unwritten_bytes: Arc::new(Semaphore::new(MAX_UNWRITTEN_BYTES as usize)),
         };
         let mut queues = self.0.write();
         Arc::clone(queues.entry(name.to_owned()).or_insert_with(|| Arc::new(queue)))

@@ -24,6 +24,23 @@ async fn a_receive_reads_only_a_few_large_messages_from_the_disk() {
 }
 
 #[tokio::test]
+async fn a_message_does_not_wait_for_all_large_messages_of_another_queue() {
+    let flooded = TestQueue::durable().await;
+    flooded.broker.create("quiet").await.unwrap();
+    let mut flood = tokio::task::JoinSet::new();
+    for _ in 0..40 {
+        let (sink, message) = (flooded.sink.clone(), outgoing(None, &"x".repeat(1 << 20)));
+        flood.spawn(async move { sink.publish(message).await.unwrap() });
+    }
+    tokio::task::yield_now().await;
+
+    flooded.broker.sink("quiet").unwrap().publish(outgoing(None, "small")).await.unwrap();
+    assert!(flooded.depth() < 10, "{} large messages came first", flooded.depth());
+    flood.join_all().await;
+    assert_eq!(flooded.depth(), 40);
+}
+
+#[tokio::test]
 async fn reopening_keeps_counts_delays_and_order_and_ends_leases() {
     let queue = TestQueue::durable().await;
     for (key, body) in
