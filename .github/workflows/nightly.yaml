@@ -54,6 +54,14 @@ jobs:
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask memory
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask random --with short-memory,embedded,no-database,no-shared-store
 
+  customers:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask bench customers many
+
   idle:
     runs-on: ubuntu-24.04
     timeout-minutes: 90

@@ -10,6 +10,7 @@ use pumphouse_e2e::script::{done, done_after};
 use pumphouse_e2e::{Cgroup, Host, TIMEOUT, TestEnv, cpu_seconds, get, request};
 use pumphouse_test_brokers::Postgres;
 use serde_json::{Value, json};
+use tokio::runtime::Runtime;
 
 use crate::throughput::median;
 
@@ -52,11 +53,12 @@ const QUICK: Sizes = Sizes {
     rounds: 1,
 };
 
-/// Prints a row of the results for each figure. `parts` selects `rate`, `delay`, `flood` and `many`.
+/// Prints a row of the results for each figure. `parts` selects some of them by name.
 pub(crate) fn run(parts: &[String], is_quick: bool) -> Result<()> {
     let sizes = if is_quick { QUICK } else { FULL };
     let all: [(&str, fn(&Sizes) -> Result<()>); _] = [
         ("rate", measure_rate),
+        ("store", measure_store),
         ("delay", measure_delay),
         ("flood", measure_flood),
         ("many", measure_many),
@@ -130,27 +132,40 @@ fn wait_for_acks(host: &Host, subscription: &str, count: usize) -> Result<()> {
     Ok(())
 }
 
+/// What it takes to work off the waiting messages of the busy tenants.
+struct Drained {
+    rate: f64,
+    database_seconds: f64,
+}
+
+/// `subscription` is the name under which the metrics count the acks.
+fn drain(env: &TestEnv, subscription: &str, sizes: &Sizes) -> Result<Drained> {
+    let (host, body) = (env.start(), "x".repeat(256));
+    if subscription != "events" {
+        (0..BUSY_TENANTS).try_for_each(|tenant| sign_up(env, tenant))?;
+    }
+    send_all(env, BUSY_TENANTS, BUSY_TENANTS, &body)?;
+    wait_for_acks(&host, subscription, BUSY_TENANTS)?;
+    call(env, "PUT", "/v1/subscriptions/events/pause", &Value::Null)?;
+    send_all(env, BUSY_TENANTS, sizes.messages, &body)?;
+
+    let (started, before) = (Instant::now(), database_seconds());
+    call(env, "DELETE", "/v1/subscriptions/events/pause", &Value::Null)?;
+    wait_for_acks(&host, subscription, BUSY_TENANTS + sizes.messages)?;
+    Ok(Drained {
+        rate: sizes.messages as f64 / started.elapsed().as_secs_f64(),
+        database_seconds: database_seconds() - before,
+    })
+}
+
 fn measure_rate(sizes: &Sizes) -> Result<()> {
     let direct = "[tenants.acme.handlers.events]
         component = '{guests}/bench.wasm'
         [subscriptions.events]
         source.embedded.queue = 'events'
         handler = 'acme/events'";
-    let rate = |configuration: &str, subscription: &str| -> Result<f64> {
-        let (env, body) = (TestEnv::new(configuration), "x".repeat(256));
-        let host = env.start();
-        if subscription != "events" {
-            (0..BUSY_TENANTS).try_for_each(|tenant| sign_up(&env, tenant))?;
-        }
-        send_all(&env, BUSY_TENANTS, BUSY_TENANTS, &body)?;
-        wait_for_acks(&host, subscription, BUSY_TENANTS)?;
-        call(&env, "PUT", "/v1/subscriptions/events/pause", &Value::Null)?;
-        send_all(&env, BUSY_TENANTS, sizes.messages, &body)?;
-
-        let started = Instant::now();
-        call(&env, "DELETE", "/v1/subscriptions/events/pause", &Value::Null)?;
-        wait_for_acks(&host, subscription, BUSY_TENANTS + sizes.messages)?;
-        Ok(sizes.messages as f64 / started.elapsed().as_secs_f64())
+    let rate = |configuration: &str, subscription: &str| {
+        drain(&TestEnv::new(configuration), subscription, sizes).map(|drained| drained.rate)
     };
 
     let mut rounds = Vec::new();
@@ -163,6 +178,25 @@ fn measure_rate(sizes: &Sizes) -> Result<()> {
         middle(|(shared, direct)| shared / direct),
         middle(|(shared, _)| *shared),
         middle(|(_, direct)| *direct),
+    );
+    Ok(())
+}
+
+/// Also returns the server, which runs only while it is kept.
+fn on_postgres(runtime: &Runtime) -> Result<(TestEnv, Postgres)> {
+    let postgres = runtime.block_on(Postgres::start_with_fsync())?;
+    let mut env = TestEnv::with_host("store.env = 'DATABASE_URL'", &shared("bench"));
+    env.set_var("DATABASE_URL", &runtime.block_on(postgres.create_database())?);
+    Ok((env, postgres))
+}
+
+fn measure_store(sizes: &Sizes) -> Result<()> {
+    let runtime = Runtime::new()?;
+    let (env, _postgres) = on_postgres(&runtime)?;
+    let Drained { rate, database_seconds } = drain(&env, "events@*", sizes)?;
+    println!(
+        "| a message through PostgreSQL: the database's processor time | {:.0} µs, at {rate:.0} a second |",
+        database_seconds * 1e6 / sizes.messages as f64
     );
     Ok(())
 }
@@ -241,10 +275,8 @@ fn measure_flood(sizes: &Sizes) -> Result<()> {
 
 fn measure_many(sizes: &Sizes) -> Result<()> {
     ensure!(Cgroup::is_available(), "limiting the host's memory needs root");
-    let (runtime, cgroup) = (tokio::runtime::Runtime::new()?, Cgroup::create(1 << 30));
-    let postgres = runtime.block_on(Postgres::start_with_fsync())?;
-    let mut env = TestEnv::with_host("store.env = 'DATABASE_URL'", &shared("bench"));
-    env.set_var("DATABASE_URL", &runtime.block_on(postgres.create_database())?);
+    let (runtime, cgroup) = (Runtime::new()?, Cgroup::create(1 << 30));
+    let (env, _postgres) = on_postgres(&runtime)?;
     env.use_separate_compile_cache();
     let start = || {
         let mut host = env.spawn_through(&cgroup.launcher());
@@ -275,6 +307,7 @@ fn measure_many(sizes: &Sizes) -> Result<()> {
         started.elapsed().as_secs_f64(),
         cgroup.oom_kills()
     );
+    ensure!(cgroup.oom_kills() == 0, "the host exceeded its memory");
 
     host.wait_until(TIMEOUT, "all tenants sleep", || {
         host.status().get("handlers") == Some(&json!([]))
@@ -290,7 +323,7 @@ fn measure_many(sizes: &Sizes) -> Result<()> {
     ensure!(host.stop() == 0, "the host didn't stop cleanly");
     let host = start();
     sleep(sizes.idle_time / 10);
-    println!("| processor time of a restart | {:.1} s |", host_seconds(&host));
+    println!("| processor time of a restart | {:.2} s |", host_seconds(&host));
     Ok(())
 }
 
