@@ -71,7 +71,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            compare a host with and without a process for each tenant
   bench backlog [ROW...] [--quick] [--write]
                            compare the cost of a message in a short queue and in a long one
-  bench customers [rate|store|delay|flood|many]... [--quick]
+  bench customers [rate|store|delay|poll|flood|many]... [--quick]
                            measure a host with 10,000 tenants on a plan; `many` needs root
   bench chart              draw the README's chart from docs/results/benchmarks.md;
                            the other `bench` commands redraw it too, if you pass `--write`

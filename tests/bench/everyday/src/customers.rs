@@ -60,6 +60,7 @@ pub(crate) fn run(parts: &[String], is_quick: bool) -> Result<()> {
         ("rate", measure_rate),
         ("store", measure_store),
         ("delay", measure_delay),
+        ("poll", measure_poll),
         ("flood", measure_flood),
         ("many", measure_many),
     ];
@@ -213,13 +214,15 @@ fn probe(env: &TestEnv, host: &Host, tenant: usize, key: usize) -> Result<f64> {
     Ok(started.elapsed().as_secs_f64() * 1e3)
 }
 
+fn median_delay(env: &TestEnv, host: &Host, tenant: usize, sizes: &Sizes) -> Result<f64> {
+    let delays = (0..sizes.probes).map(|key| probe(env, host, tenant, key));
+    median(delays.collect::<Result<Vec<_>>>()?.into_iter()).context("there were no messages")
+}
+
 fn measure_delay(sizes: &Sizes) -> Result<()> {
     let (env, quiet) = (TestEnv::new(&shared("conformance")), sizes.slow_tenants);
     let host = env.start();
-    let delay = || -> Result<f64> {
-        let delays = (0..sizes.probes).map(|key| probe(&env, &host, quiet, key));
-        median(delays.collect::<Result<Vec<_>>>()?.into_iter()).context("there were no messages")
-    };
+    let delay = || median_delay(&env, &host, quiet, sizes);
 
     (0..=quiet).try_for_each(|tenant| sign_up(&env, tenant))?;
     send_all(&env, quiet + 1, quiet + 1, r#"{"do":"ack"}"#)?;
@@ -237,6 +240,41 @@ fn measure_delay(sizes: &Sizes) -> Result<()> {
     println!(
         "| an awake tenant's delay next to {quiet} slow ones ÷ alone | {:.1} ({crowded:.1} ÷ {alone:.1} ms) |",
         crowded / alone
+    );
+    host.kill();
+    Ok(())
+}
+
+/// The polling tenant and its neighbours are in the file, so all of them are loaded.
+fn measure_poll(sizes: &Sizes) -> Result<()> {
+    let neighbours = sizes.tenants / 10;
+    let sections = Vec::from_iter((0..neighbours).map(|number| {
+        format!(
+            "[tenants.f{number}.handlers.events]
+            component = '{{guests}}/bench.wasm'
+            [subscriptions.f{number}]
+            source.embedded.queue = 'f{number}'
+            handler = 'f{number}/events'"
+        )
+    }));
+    let env = TestEnv::new(&format!("{}\n{}", shared("conformance"), sections.join("\n")));
+    let host = env.start();
+    sign_up(&env, 0)?;
+    probe(&env, &host, 0, 0)?;
+    let alone = median_delay(&env, &host, 0, sizes)?;
+
+    let token = call(&env, "POST", "/v1/tokens/f0/ci", &json!({ "role": "read" }))?;
+    let secret = token.get("secret").and_then(Value::as_str).context("no secret")?;
+    let (url, mut polls) = (env.admin() + "/status", 0);
+    let crowded = thread::scope(|scope| {
+        let probes = scope.spawn(|| median_delay(&env, &host, 0, sizes));
+        while !probes.is_finished() {
+            polls += usize::from(request("GET", &url, secret, &Value::Null).status == 200);
+        }
+        probes.join().ok().context("the probes panicked")?
+    })?;
+    println!(
+        "| delay while one of {neighbours} neighbours polls `/status`; alone | {crowded:.1} ms, next to {polls} answers; {alone:.1} ms |"
     );
     host.kill();
     Ok(())
