@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use pumphouse_contract::{Finding, Rule, SubscriptionInfo};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::active::ActiveConfig;
 use super::subscription::SubscriptionState;
@@ -31,13 +31,10 @@ pub(crate) fn spawn(state: &Arc<SubscriptionState>, active: &ActiveConfig, endpo
     *state.retention.lock() = validator.inspector.retention();
     validator.show_warnings(Vec::new());
 
-    let subscriptions = u32::try_from(active.config.subscriptions.len()).unwrap_or(u32::MAX);
-    let interval = INTERVAL_PER_SUBSCRIPTION.saturating_mul(subscriptions).max(MIN_INTERVAL);
-    let idle_interval = match state.config.source.endpoint.broker().meters_checks {
-        true => IDLE_INTERVAL_PER_SUBSCRIPTION.saturating_mul(subscriptions),
-        false => interval,
-    };
-    let checks = validator.repeat(interval, idle_interval);
+    let all = &active.config.subscriptions;
+    let position = all.iter().position(|it| it.name == state.name()).unwrap_or(0);
+    let is_metered = state.config.source.endpoint.broker().meters_checks;
+    let checks = validator.repeat(Schedule::new(position, all.len(), is_metered));
     tokio::spawn(state.stopping.clone().run_until_cancelled_owned(checks));
 }
 
@@ -50,11 +47,11 @@ struct Validator {
 }
 
 impl Validator {
-    async fn repeat(mut self, interval: Duration, idle_interval: Duration) {
+    async fn repeat(mut self, mut schedule: Schedule) {
         // The first round skips the source, because opening it has reported its warnings.
         let mut failures = Vec::new();
         loop {
-            failures.extend(Box::pin(self.inspector.read_destinations(interval)).await);
+            failures.extend(Box::pin(self.inspector.read_destinations(schedule.interval)).await);
             self.show(failures);
 
             let counts = self.state.status().activity.counts;
@@ -64,7 +61,7 @@ impl Validator {
                     && status.in_flight == 0
                     && status.problem.is_none()
             };
-            wait(interval, idle_interval, is_idle).await;
+            schedule.wait(is_idle).await;
             failures = Box::pin(self.inspector.read_source()).await;
             *self.state.retention.lock() = self.inspector.retention();
             self.is_route_broken.store(!self.inspector.routes_rejections(), Ordering::Relaxed);
@@ -132,14 +129,33 @@ impl Validator {
     }
 }
 
-/// Waits for `interval`, and while the subscription stays idle, for up to `idle_interval`.
-async fn wait(interval: Duration, idle_interval: Duration, is_idle: impl Fn() -> bool) {
-    let latest = Instant::now() + idle_interval;
-    loop {
-        // The jitter spreads the requests of subscriptions that started together.
-        sleep(interval.mul_f64(1.0 + rand::random::<f64>() / 2.0)).await;
-        if !is_idle() || Instant::now() >= latest {
-            return;
+/// When a subscription is checked.
+struct Schedule {
+    interval: Duration,
+    idle_interval: Duration,
+    /// Each subscription has its own turn in the idle interval, so that the requests are spread evenly.
+    next_turn: Instant,
+}
+
+impl Schedule {
+    /// For the subscription at `position` among `count`.
+    fn new(position: usize, count: usize, is_metered: bool) -> Self {
+        let [position, count] = [position, count].map(|it| u32::try_from(it).unwrap_or(u32::MAX));
+        let interval = INTERVAL_PER_SUBSCRIPTION.saturating_mul(count).max(MIN_INTERVAL);
+        let step = if is_metered { IDLE_INTERVAL_PER_SUBSCRIPTION } else { Duration::ZERO };
+        let idle_interval = step.saturating_mul(count).max(interval);
+        Self { interval, idle_interval, next_turn: Instant::now() + step.saturating_mul(position) }
+    }
+
+    /// Waits for the interval, and while the subscription stays idle, until its turn.
+    async fn wait(&mut self, is_idle: impl Fn() -> bool) {
+        while self.next_turn <= Instant::now() {
+            self.next_turn += self.idle_interval;
+        }
+        // The jitter spreads the requests of busy subscriptions that started together.
+        sleep(self.interval.mul_f64(1.0 + rand::random::<f64>() / 2.0)).await;
+        while is_idle() && Instant::now() < self.next_turn {
+            sleep_until(self.next_turn.min(Instant::now() + self.interval)).await;
         }
     }
 }
@@ -150,13 +166,31 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_idle_subscription_is_checked_rarely_until_it_is_used() {
-        for (idle_seconds, expected) in [(0, 15..23), (100, 100..123), (1_000, 300..323)] {
+        for (idle_seconds, expected) in [(0, 15..23), (100, 100..116), (1_000, 300..301)] {
             let start = Instant::now();
             let is_idle = || start.elapsed().as_secs() < idle_seconds;
 
-            wait(MIN_INTERVAL, Duration::from_secs(300), is_idle).await;
+            Schedule::new(0, 60, true).wait(is_idle).await;
 
             assert!(expected.contains(&start.elapsed().as_secs()), "{:?}", start.elapsed());
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn idle_subscriptions_that_started_together_are_checked_in_turn() {
+        let start = Instant::now();
+        let minutes_of_checks = |position| async move {
+            let (mut schedule, mut minutes) = (Schedule::new(position, 60, true), Vec::new());
+            while start.elapsed() < Duration::from_hours(1) {
+                schedule.wait(|| true).await;
+                minutes.push(start.elapsed().as_secs() / 60);
+            }
+            minutes
+        };
+        let all = futures_util::future::join_all((0..60).map(minutes_of_checks)).await.concat();
+
+        for minute in 1..60 {
+            assert_eq!(all.iter().filter(|it| **it == minute).count(), 12, "minute {minute}");
         }
     }
 }
