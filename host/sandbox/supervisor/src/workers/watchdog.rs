@@ -28,7 +28,7 @@ const MAX_STEP: Duration = Duration::from_millis(200);
 /// computing. Its failure is then `Unresponsive` instead of `Deadline`.
 const MIN_OVERDUE_CPU: Duration = Duration::from_millis(100);
 /// On an overloaded machine, a worker may get too little processor time to stop its calls within
-/// [`GRACE`]. If it computes but has had less than this since a task became overdue, it gets up to
+/// [`GRACE`]. If it has had some, but less than this, since a task became overdue, it gets up to
 /// [`STARVED_GRACE`] instead. That lets no worker compute longer than it could on an idle machine.
 const MAX_STARVED_CPU: Duration = Duration::from_secs(1);
 const STARVED_GRACE: Duration = Duration::from_secs(5);
@@ -169,7 +169,7 @@ impl Watchdog {
         // worker may have used it before the deadline.
         let overdue_cpu = self.overdue_cpu.map_or(Duration::ZERO, |before| before + cpu);
         self.overdue_cpu = Some(overdue_cpu);
-        let is_starved = (MIN_OVERDUE_CPU..MAX_STARVED_CPU).contains(&overdue_cpu);
+        let is_starved = !overdue_cpu.is_zero() && overdue_cpu < MAX_STARVED_CPU;
         let grace = if is_starved { STARVED_GRACE } else { GRACE };
         if delay <= grace {
             Ok(())
@@ -221,6 +221,7 @@ mod tests {
         let failure = |cpu| first_failure(with_task(SECOND, MINUTE), cpu);
         assert_eq!(failure(STEP / 4), Some((WorkerFailure::Deadline, 5_000)));
         assert_eq!(failure(STEP / 10), Some((WorkerFailure::Deadline, 6_100)));
+        assert_eq!(failure(STEP / 100), Some((WorkerFailure::Unresponsive, 6_100)));
     }
 
     #[test]
