@@ -335,7 +335,9 @@ fn the_pause_of_a_shared_subscription_stops_all_tenants_until_it_is_resumed() {
     let mut host = env.spawn_command(env.pumphouse(&["run", "--paused", "-c"]).arg(env.config()));
     host.wait_ready();
     deploy(&env, "ann");
-    assert_eq!(read(&env, "/status?tenant=ann")["subscriptions"][0]["condition"], "paused");
+    // It is "waiting" while its first version is being loaded.
+    let condition = || read(&env, "/status?tenant=ann")["subscriptions"][0]["condition"].clone();
+    host.wait_until(TIMEOUT, "the pause", || condition() == "paused");
     let refused = env.command("resume", &["events@ann"]);
     assert!(refused.stderr.contains("events is paused for all tenants"), "{refused:?}");
     assert!(env.done_ids().is_empty());
