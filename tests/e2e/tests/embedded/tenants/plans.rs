@@ -67,6 +67,12 @@ fn wait_for_backlog(env: &TestEnv, host: &Host, name: &str, messages: usize) {
     host.wait_until(TIMEOUT, &format!("{messages} messages wait for {name}"), has_them);
 }
 
+/// The condition is "waiting" while the tenant's handler is being loaded.
+fn wait_until_paused(env: &TestEnv, host: &Host, name: &str) {
+    let status = || read(env, &format!("/status?tenant={name}"));
+    host.wait_until(TIMEOUT, "the pause", || status()["subscriptions"][0]["condition"] == "paused");
+}
+
 fn wait_for_dead_letters(env: &TestEnv, host: &Host, count: usize) -> Vec<Value> {
     host.wait_for(TIMEOUT, "the dead letters", || {
         let all = read(env, "/v1/dead-letters")["entries"].as_array().unwrap().clone();
@@ -139,8 +145,7 @@ fn m_1_messages_keep_their_order_through_a_crash_and_a_rename() {
 
     env.configure(&text.replace("subscriptions.events", "subscriptions.hooks"));
     let host = env.start();
-    let status = read(&env, "/status?tenant=ann");
-    assert_eq!(status["subscriptions"][0]["condition"], "paused", "{status}");
+    wait_until_paused(&env, &host, "ann");
     let _ = env.command("resume", &["hooks@ann"]).ok();
     host.wait_until_done(TIMEOUT, &ids);
     assert_eq!((env.done_ids(), env.delivery_counts(&ids[0])), (ids, vec![0, 1]));
@@ -335,9 +340,7 @@ fn the_pause_of_a_shared_subscription_stops_all_tenants_until_it_is_resumed() {
     let mut host = env.spawn_command(env.pumphouse(&["run", "--paused", "-c"]).arg(env.config()));
     host.wait_ready();
     deploy(&env, "ann");
-    // It is "waiting" while its first version is being loaded.
-    let condition = || read(&env, "/status?tenant=ann")["subscriptions"][0]["condition"].clone();
-    host.wait_until(TIMEOUT, "the pause", || condition() == "paused");
+    wait_until_paused(&env, &host, "ann");
     let refused = env.command("resume", &["events@ann"]);
     assert!(refused.stderr.contains("events is paused for all tenants"), "{refused:?}");
     assert!(env.done_ids().is_empty());
