@@ -9,6 +9,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use futures_util::future::{join, join_all};
 use pumphouse_admin::{Readiness, ReadinessCheck};
 use pumphouse_contract::ports::{Queues, Subscriptions, Tenants as _};
@@ -17,9 +18,9 @@ use pumphouse_dead_letters::DeadLetterService;
 use pumphouse_pump::Stopped;
 use pumphouse_store::dead_letters::DeadLetters;
 use tokio::sync::Mutex;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
 use crate::api::{Listeners, readiness};
 use crate::error::{Error, Result};
@@ -46,7 +47,8 @@ const PROGRESS_LOG_INTERVAL: Duration = Duration::from_secs(5);
 /// Receives the messages of all configured subscriptions, and calls their handlers.
 ///
 /// Call [`stop`](Self::stop) when you are done. Dropping a host ends its receives and jobs, but
-/// doesn't wait for running calls. The state directory is locked until the drop.
+/// doesn't wait for running calls, and doesn't save the last seconds of logs and usage. The state
+/// directory is locked until the drop.
 pub struct Host {
     services: Services,
     removal: Arc<TenantRemoval>,
@@ -56,7 +58,7 @@ pub struct Host {
     lock: StateLock,
     /// Locked during a reload, and while the host stops.
     changing: Mutex<()>,
-    tasks: TaskTracker,
+    tasks: Mutex<JoinSet<()>>,
     /// Cancelled by [`Self::abort`].
     aborted: CancellationToken,
     /// Cancelled after the last message is settled. That ends the `tasks` that are still running.
@@ -77,14 +79,16 @@ impl Host {
         let dead_letters = Arc::new(DeadLetterService::new(store, catalog, clock.clone(), memory));
         let readiness = readiness::watch(services.clone());
 
-        let (tasks, stopped) = (TaskTracker::new(), CancellationToken::new());
-        tasks.spawn(listeners.serve(
+        let (mut tasks, stopped) = (JoinSet::new(), CancellationToken::new());
+        let serving = tokio::spawn(listeners.serve(
             services.clone(),
             (removal.clone(), plans.clone()),
             dead_letters.clone(),
             readiness.clone(),
             stopped.clone(),
         ));
+        // Aborting this task leaves the listeners time to answer their open requests.
+        tasks.spawn(serving.map(drop));
         tasks.spawn(usage::log(services.sandbox.clone(), stopped.clone()));
         tasks.spawn(metering::run(services.clone(), stopped.clone()));
         tasks.spawn(logs::run(services.clone(), stopped.clone()));
@@ -100,7 +104,6 @@ impl Host {
         tasks.spawn(until(closing, handlers::follow_files(registry.clone())));
         tasks.spawn(until(closing, concurrency::watch(registry.clone())));
         tasks.spawn(until(closing, removal.clone().run()));
-        tasks.close();
 
         tracing::info!(
             version = env!("CARGO_PKG_VERSION"),
@@ -117,7 +120,7 @@ impl Host {
             readiness,
             lock,
             changing: Mutex::default(),
-            tasks,
+            tasks: Mutex::new(tasks),
             aborted: CancellationToken::new(),
             stopped,
         }
@@ -222,7 +225,8 @@ impl Host {
         let _ = timeout(TASK_TIMEOUT, self.plans.close()).await;
         join(store.keys.flush(), store.dead_letters.flush()).await;
         self.stopped.cancel();
-        let _ = timeout(TASK_TIMEOUT, self.tasks.wait()).await;
+        let mut tasks = self.tasks.lock().await;
+        let _ = timeout(TASK_TIMEOUT, async { while tasks.join_next().await.is_some() {} }).await;
 
         let active = self.services.registry.active();
         active.connections.close().await;
@@ -265,6 +269,9 @@ impl Host {
 
 impl Drop for Host {
     fn drop(&mut self) {
+        // Otherwise `stopped` would start their last writes, to a state directory that is no longer
+        // this host's.
+        self.tasks.get_mut().abort_all();
         self.services.registry.closing.cancel();
         self.dead_letters.cancel_all();
         self.stopped.cancel();
@@ -302,9 +309,6 @@ fn describe_unfinished(subscriptions: &[Arc<SubscriptionState>]) -> String {
     }
 }
 
-fn until<F: Future>(
-    stop: &CancellationToken,
-    task: F,
-) -> impl Future<Output = Option<F::Output>> + use<F> {
-    stop.clone().run_until_cancelled_owned(task)
+fn until<F: Future>(stop: &CancellationToken, task: F) -> impl Future<Output = ()> + use<F> {
+    stop.clone().run_until_cancelled_owned(task).map(drop)
 }

@@ -14,6 +14,7 @@ mod common;
 
 mod components;
 mod databases;
+mod dropping;
 mod readiness;
 mod start;
 
