@@ -18,7 +18,8 @@ use pumphouse_contract::store::{StoreError, StoreResult};
 use pumphouse_store::cluster::Heartbeat;
 use serde_json::{Value, json};
 
-use crate::{Admin, FakeHost};
+use crate::Admin;
+use crate::fake_host::FakeHost;
 
 /// The reports of all hosts. The host that answers is named `a`. It has handled 10 messages, and
 /// has 2 in flight.
