@@ -85,6 +85,7 @@ fn main() -> std::process::ExitCode {
             admin_api::tls::TESTS,
             tenants::tokens::TESTS,
             tenants::plans::TESTS,
+            tenants::hostile::TESTS,
             tenants::usage::TESTS,
             #[cfg(feature = "cloud")]
             watch::traces::TESTS,

@@ -1,6 +1,7 @@
 //! What tenants can do, and what keeps them apart.
 
 pub(crate) mod data;
+pub(crate) mod hostile;
 pub(crate) mod limits;
 pub(crate) mod plans;
 pub(crate) mod sandbox;

@@ -45,7 +45,7 @@ pub(crate) fn tenants(env: &TestEnv, arguments: &[&str]) -> Output {
     run(&mut env.pumphouse(&[&["tenants"], arguments].concat()), "")
 }
 
-fn add(env: &TestEnv, name: &str, plan: &str) {
+pub(crate) fn add(env: &TestEnv, name: &str, plan: &str) {
     let _ = tenants(env, &["add", name, "--plan", plan]).ok();
 }
 
@@ -54,11 +54,11 @@ fn deploy(env: &TestEnv, name: &str) {
     let _ = env.for_handler(&format!("{name}/events"), &["deploy", file.to_str().unwrap()]).ok();
 }
 
-fn send(env: &TestEnv, name: &str, body: &Value) -> String {
+pub(crate) fn send(env: &TestEnv, name: &str, body: &Value) -> String {
     env.publish_with("events", &["--header", &format!("customer={name}")], body)
 }
 
-fn read(env: &TestEnv, path: &str) -> Value {
+pub(crate) fn read(env: &TestEnv, path: &str) -> Value {
     get(&(env.admin() + path)).unwrap().json()
 }
 
@@ -73,7 +73,7 @@ fn wait_until_paused(env: &TestEnv, host: &Host, name: &str) {
     host.wait_until(TIMEOUT, "the pause", || status()["subscriptions"][0]["condition"] == "paused");
 }
 
-fn wait_for_dead_letters(env: &TestEnv, host: &Host, count: usize) -> Vec<Value> {
+pub(crate) fn wait_for_dead_letters(env: &TestEnv, host: &Host, count: usize) -> Vec<Value> {
     host.wait_for(TIMEOUT, "the dead letters", || {
         let all = read(env, "/v1/dead-letters")["entries"].as_array().unwrap().clone();
         (all.len() == count).then_some(all)
