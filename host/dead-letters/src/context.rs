@@ -136,10 +136,7 @@ impl Context {
                 && filter.handler.as_deref().is_none_or(has_handler)
         };
 
-        let mut destinations = match &filter.owner {
-            Some(owner) => self.catalog.destinations_of(&owner.tenant),
-            None => self.destinations_with_former(with_matches),
-        };
+        let mut destinations = self.visible_destinations(filter, with_matches);
         destinations.retain(|destination| {
             // The subscriptions that filled an unused destination may have had any name.
             let may_have_more = match destination.is_unused {
@@ -171,6 +168,18 @@ impl Context {
             let depth = self.catalog.depth(&name).await;
             (name, depth)
         }))
+    }
+
+    /// Those of the filter's tenant, or else [`Self::destinations_with_former`].
+    pub(crate) fn visible_destinations(
+        &self,
+        filter: &Filter,
+        names: &HashSet<String>,
+    ) -> Vec<DestinationInfo> {
+        match &filter.owner {
+            Some(owner) => self.catalog.destinations_of(&owner.tenant),
+            None => self.destinations_with_former(names),
+        }
     }
 
     /// The configured destinations, followed by those in `names` that were renamed or removed.

@@ -50,7 +50,11 @@ async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Su
         configured.iter().map(|name| (name.clone(), new_count(name))).collect();
 
     let groups = context.index.groups(query_for(context, filter));
-    let (groups, mut entry_counts) = try_join(groups, context.index.counts()).await?;
+    let entry_counts = match &filter.owner {
+        Some(owner) => context.index.counts_of(owner.destinations.clone()),
+        None => context.index.counts(),
+    };
+    let (groups, mut entry_counts) = try_join(groups, entry_counts).await?;
 
     // Count the `Resolved` entries last, because their arm below needs the number of waiting ones.
     entry_counts.sort_by_key(|entries| entries.state == EntryState::Resolved);
@@ -121,7 +125,7 @@ async fn find_unknown_owners(
 ) -> BTreeMap<String, String> {
     let mut unknown = BTreeMap::new();
     let names = entries.iter().map(|entry| entry.destination.clone()).collect();
-    for destination in context.destinations_with_former(&names) {
+    for destination in context.visible_destinations(filter, &names) {
         let owners = OwnerCheck::new(context, &destination);
         for entry in entries {
             if entry.destination == destination.name

@@ -213,8 +213,6 @@ impl DeadLetters for TenantView {
 
 impl Hosts for TenantView {
     fn reports(&self, is_local: bool) -> BoxFuture<'_, Reports> {
-        Box::pin(async move {
-            self.all.hosts.reports_about(&self.tenant, is_local).await.for_tenant(&self.tenant)
-        })
+        self.all.hosts.reports_about(&self.tenant, is_local)
     }
 }

@@ -56,7 +56,7 @@ pub struct HostReport {
 }
 
 /// A subscription on one host.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SubscriptionReport {
     pub(crate) handler: String,
@@ -108,7 +108,7 @@ pub struct SubscriptionReport {
 }
 
 /// A handler on one host.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HandlerReport {
     /// The beginning of the digest. Empty if no version is in use.
@@ -199,15 +199,20 @@ impl HostReport {
         }
     }
 
-    /// Removes what concerns other tenants, or only the operator.
-    pub(crate) fn for_tenant(mut self, tenant: &str) -> Self {
-        self.tenants = None;
-        self.plans.clear();
-        self.awake_tenants.clear();
-        self.workers.retain_tenant(tenant);
-        self.subscriptions.retain(|_, report| tenant_of(&report.handler) == tenant);
-        self.handlers.retain(|name, _| tenant_of(name) == tenant);
-        Self { configuration_digest: String::new(), is_configuration_rejected: false, ..self }
+    /// A copy without what concerns other tenants, or only the operator.
+    pub(crate) fn for_tenant(&self, tenant: &str) -> Self {
+        let subscriptions = self.subscriptions.iter();
+        let subscriptions = subscriptions.filter(|(_, it)| tenant_of(&it.handler) == tenant);
+        let handlers = self.handlers.iter().filter(|(name, _)| tenant_of(name) == tenant);
+        Self {
+            name: self.name.clone(),
+            version: self.version.clone(),
+            is_joining: self.is_joining,
+            subscriptions: subscriptions.map(|(name, it)| (name.clone(), it.clone())).collect(),
+            handlers: handlers.map(|(name, it)| (name.clone(), it.clone())).collect(),
+            workers: self.workers.for_tenant(tenant),
+            ..Self::default()
+        }
     }
 
     /// The text for a heartbeat. Long errors are truncated.

@@ -25,9 +25,12 @@ pub trait Hosts: Send + Sync {
     /// the store.
     fn reports(&self, is_local: bool) -> BoxFuture<'_, Reports>;
 
-    /// Like [`Self::reports`], but may omit the other tenants, which saves time.
-    fn reports_about<'a>(&'a self, _tenant: &'a str, is_local: bool) -> BoxFuture<'a, Reports> {
-        self.reports(is_local)
+    /// Like [`Self::reports`], with only what this tenant may see.
+    fn reports_about<'a>(&'a self, tenant: &'a str, is_local: bool) -> BoxFuture<'a, Reports> {
+        Box::pin(async move {
+            let all = self.reports(is_local).await;
+            all.for_tenant(tenant, &all.own)
+        })
     }
 }
 
@@ -81,12 +84,16 @@ impl Reports {
         }
     }
 
-    /// Removes from each report what the tenant must not see.
-    pub(crate) fn for_tenant(mut self, tenant: &str) -> Self {
-        for (report, _) in &mut self.others {
-            *report = report.take().map(|all| all.for_tenant(tenant));
+    /// A copy with only what the tenant may see, and with `own` as this host's report.
+    #[must_use]
+    pub fn for_tenant(&self, tenant: &str, own: &HostReport) -> Self {
+        let restrict = |report: &HostReport| report.for_tenant(tenant);
+        Self {
+            own: restrict(own),
+            others: self.others.iter().map(|(it, age)| (it.as_ref().map(restrict), *age)).collect(),
+            store_problem: self.store_problem.clone(),
+            ..*self
         }
-        Self { own: self.own.for_tenant(tenant), ..self }
     }
 
     /// The readable reports of the living hosts. This host's comes first.

@@ -57,9 +57,12 @@ impl WorkerReport {
         Self { warnings: warnings(isolation), failures, shortages }
     }
 
-    pub(crate) fn retain_tenant(&mut self, tenant: &str) {
-        self.failures.retain(|failure| failure.tenant == tenant);
-        self.shortages.retain(|shortage| shortage.tenant == tenant);
+    pub(crate) fn for_tenant(&self, tenant: &str) -> Self {
+        Self {
+            warnings: self.warnings.clone(),
+            failures: self.failures.iter().filter(|it| it.tenant == tenant).cloned().collect(),
+            shortages: self.shortages.iter().filter(|it| it.tenant == tenant).cloned().collect(),
+        }
     }
 }
 

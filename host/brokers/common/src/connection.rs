@@ -144,6 +144,11 @@ pub trait Connection: Send + Sync {
         BTreeMap::new()
     }
 
+    /// Like [`Self::depths`], for one queue.
+    fn depth_of(&self, _queue: &str) -> Option<u64> {
+        None
+    }
+
     /// Only for the embedded broker: whether it has stopped after a disk error. Must not block.
     fn has_failed(&self) -> bool {
         false

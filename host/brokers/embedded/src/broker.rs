@@ -178,10 +178,14 @@ impl Connection for EmbeddedConnection {
 
     fn depths(&self) -> BTreeMap<String, u64> {
         let with_depth = |queue: String| {
-            let messages = self.queues.depth(&queue)?.messages?;
+            let messages = self.depth_of(&queue)?;
             Some((queue, messages))
         };
         self.queues.names().into_iter().filter_map(with_depth).collect()
+    }
+
+    fn depth_of(&self, queue: &str) -> Option<u64> {
+        self.queues.depth(queue)?.messages
     }
 
     fn has_failed(&self) -> bool {

@@ -221,6 +221,11 @@ impl Connections {
         connection.map(|connection| connection.depths()).unwrap_or_default()
     }
 
+    /// Like [`Self::embedded_depths`], for one queue.
+    pub(crate) fn embedded_depth(&self, queue: &str) -> Option<u64> {
+        self.embedded()?.get()?.depth_of(queue)
+    }
+
     /// Asks the broker for the number of messages in a source's queue.
     pub(crate) async fn depth(&self, source: &SourceConfig) -> Option<u64> {
         self.depth_with_sink(source, &OnceCell::new()).await?.messages

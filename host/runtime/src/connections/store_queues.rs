@@ -30,19 +30,27 @@ pub(super) struct StoreConnection {
     queues: Arc<dyn StoreQueues>,
     clock: Arc<dyn Clock>,
     last_depths: Arc<Mutex<Option<Measurement>>>,
+    /// The tenants whose depths callers are waiting for.
+    to_measure: Arc<parking_lot::Mutex<BTreeSet<String>>>,
     /// For each tenant, the subscriptions that use the store in the active configuration.
     users: Arc<parking_lot::Mutex<BTreeMap<String, BTreeSet<String>>>>,
 }
 
 struct Measurement {
     started_at: Instant,
-    /// By tenant.
+    /// Has an entry for each measured tenant.
     depths: BTreeMap<String, Vec<QueueDepth>>,
 }
 
 impl StoreConnection {
     pub(super) fn new(queues: Arc<dyn StoreQueues>, clock: Arc<dyn Clock>) -> Self {
-        Self { queues, clock, last_depths: Arc::default(), users: Arc::default() }
+        Self {
+            queues,
+            clock,
+            last_depths: Arc::default(),
+            to_measure: Arc::default(),
+            users: Arc::default(),
+        }
     }
 
     /// Notes which subscriptions use the store from now on.
@@ -68,16 +76,15 @@ impl StoreConnection {
     }
 
     /// The depth of one queue, or of all of a tenant's if the subscription is empty. Concurrent
-    /// callers share a request, because a summary asks for every tenant.
+    /// callers share a request, because the operator's summary asks for every tenant.
     async fn depth(&self, wanted: &QueueName) -> Result<Depth, StoreError> {
         let asked_at = Instant::now();
+        self.to_measure.lock().insert(wanted.tenant.clone());
         let mut last = self.last_depths.lock().await;
-        if last.as_ref().is_none_or(|last| last.started_at < asked_at) {
-            let (started_at, mut depths) = (Instant::now(), BTreeMap::<_, Vec<_>>::new());
-            for depth in self.queues.depths().await? {
-                depths.entry(depth.queue.tenant.clone()).or_default().push(depth);
-            }
-            *last = Some(Measurement { started_at, depths });
+        let is_answer =
+            |it: &Measurement| it.started_at >= asked_at && it.depths.contains_key(&wanted.tenant);
+        if !last.as_ref().is_some_and(is_answer) {
+            *last = Some(self.measure(&wanted.tenant).await?);
         }
 
         let all = last.iter().filter_map(|last| last.depths.get(&wanted.tenant)).flatten();
@@ -87,6 +94,19 @@ impl StoreConnection {
             available: None,
             oldest_age: own.map(|it| self.clock.wall().since(it.oldest)).max(),
         })
+    }
+
+    /// Measures this tenant, and all that other callers are waiting for.
+    async fn measure(&self, tenant: &str) -> Result<Measurement, StoreError> {
+        let started_at = Instant::now();
+        let others = std::mem::take(&mut *self.to_measure.lock());
+        let tenants = others.into_iter().chain([tenant.to_owned()]);
+        let mut depths = BTreeMap::from_iter(tenants.map(|tenant| (tenant, Vec::new())));
+
+        for depth in self.queues.depths_of(depths.keys().cloned().collect()).await? {
+            depths.entry(depth.queue.tenant.clone()).or_default().push(depth);
+        }
+        Ok(Measurement { started_at, depths })
     }
 }
 

@@ -280,6 +280,7 @@ impl Builder {
             registry,
             pumps,
             membership,
+            recent_reports: Arc::default(),
             timeline,
             log_flush: Arc::default(),
             host_name,

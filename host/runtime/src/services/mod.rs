@@ -13,6 +13,7 @@ use pumphouse_sandbox::Sandbox;
 use pumphouse_store::Store;
 
 use self::log_flush::LogFlush;
+use self::report::RecentReports;
 use crate::handlers::{HandlerLoader, ManagedHandler};
 use crate::metering::Metering;
 use crate::subscriptions::active::ActiveConfig;
@@ -35,6 +36,7 @@ pub(crate) struct Services {
     pub(crate) registry: Arc<Registry>,
     pub(crate) pumps: Arc<PumpFactory>,
     pub(crate) membership: Arc<Membership>,
+    pub(crate) recent_reports: Arc<RecentReports>,
     pub(crate) timeline: Arc<HostTimeline>,
     pub(crate) log_flush: Arc<LogFlush>,
     /// The name under which the status lists this host.

@@ -2,13 +2,23 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use pumphouse_admin::{HostReport, Hosts, Reports};
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_store::cluster::Cluster;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
 
 use super::Services;
 use crate::subscriptions::depths;
+
+/// How long tenants' requests share one reading of the other hosts' reports.
+const MAX_AGE: Duration = Duration::from_millis(250);
+
+/// The other hosts' reports as they were last read for a tenant, with the time. They name every
+/// loaded tenant, so reading them for each request would let one tenant keep the host busy.
+pub(crate) type RecentReports = Mutex<Option<(Instant, Reports)>>;
 
 /// The current status of this host. Only that of `tenant`, if given.
 pub(crate) fn own_report(services: &Services, tenant: Option<&str>) -> HostReport {
@@ -29,10 +39,10 @@ pub(crate) fn own_report(services: &Services, tenant: Option<&str>) -> HostRepor
         report.awake_tenants = services.metering.tenants_on_plans().into_iter().collect();
     }
 
-    let (rates, depths) = (services.timeline.rates(), depths::of_embedded_sources(&file, tenant));
+    let depths = depths::of_embedded_sources(&file, tenant);
     for (name, subscription) in &mut report.subscriptions {
         subscription.is_paused = registry.is_paused(name);
-        subscription.messages_per_second = rates.get(name).copied().unwrap_or_default();
+        subscription.messages_per_second = services.timeline.rate(name);
         subscription.embedded_depth = depths.get(name).copied();
     }
     for state in registry.all_of(tenant) {
@@ -51,7 +61,7 @@ pub(crate) fn own_report(services: &Services, tenant: Option<&str>) -> HostRepor
 
 /// The reports of this host, and of the others that share its store.
 pub(crate) async fn of_all_hosts(services: &Services) -> Reports {
-    collect(services, false, None).await
+    collect(services, false, || own_report(services, None)).await
 }
 
 /// Like [`of_all_hosts`], but this host's report is empty.
@@ -60,8 +70,21 @@ pub(crate) async fn of_other_hosts(cluster: &dyn Cluster, services: &Services) -
     Reports::collect(HostReport::default, error, Some(request)).await
 }
 
-async fn collect(services: &Services, is_local: bool, tenant: Option<&str>) -> Reports {
-    let own = || own_report(services, tenant);
+async fn about_tenant(services: &Services, tenant: &str, is_local: bool) -> Reports {
+    let restrict = |all: &Reports| all.for_tenant(tenant, &own_report(services, Some(tenant)));
+    if is_local || services.store.cluster.is_none() {
+        return restrict(&collect(services, true, HostReport::default).await);
+    }
+
+    let mut recent = services.recent_reports.lock().await;
+    if let Some((_, reports)) = recent.as_ref().filter(|(at, _)| at.elapsed() < MAX_AGE) {
+        return restrict(reports);
+    }
+    let reports = collect(services, false, HostReport::default).await;
+    restrict(&recent.insert((Instant::now(), reports)).1)
+}
+
+async fn collect(services: &Services, is_local: bool, own: impl FnOnce() -> HostReport) -> Reports {
     let Some(cluster) = &services.store.cluster else { return Reports::of_single_host(own()) };
 
     let request = (!is_local).then(|| cluster.other_hosts());
@@ -85,10 +108,10 @@ pub(crate) fn host_name(admin: Option<SocketAddr>) -> Arc<str> {
 
 impl Hosts for Services {
     fn reports(&self, is_local: bool) -> BoxFuture<'_, Reports> {
-        Box::pin(collect(self, is_local, None))
+        Box::pin(collect(self, is_local, || own_report(self, None)))
     }
 
     fn reports_about<'a>(&'a self, tenant: &'a str, is_local: bool) -> BoxFuture<'a, Reports> {
-        Box::pin(collect(self, is_local, Some(tenant)))
+        Box::pin(about_tenant(self, tenant, is_local))
     }
 }

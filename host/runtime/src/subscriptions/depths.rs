@@ -185,12 +185,14 @@ pub(crate) fn of_embedded_sources(
     active: &ActiveConfig,
     tenant: Option<&str>,
 ) -> BTreeMap<String, u64> {
-    let depths = active.connections.embedded_depths();
-    let subscriptions = active.config.subscriptions.iter();
+    let ActiveConfig { config, connections, .. } = active;
+    let subscriptions = config.subscriptions.iter();
     subscriptions
         .filter(|it| tenant.is_none_or(|name| name == it.tenant))
         .filter(|it| it.source.endpoint.connection.is_embedded())
-        .filter_map(|it| Some((it.name.clone(), *depths.get(&it.source.endpoint.name)?)))
+        .filter_map(|it| {
+            Some((it.name.clone(), connections.embedded_depth(&it.source.endpoint.name)?))
+        })
         .collect()
 }
 

@@ -232,8 +232,14 @@ impl Registry {
 
     /// All subscriptions, followed by those that still finish their messages after a reload.
     pub(crate) fn all_with_retired(&self) -> Vec<Arc<SubscriptionState>> {
-        let subscriptions = self.subscriptions.lock();
-        subscriptions.values().chain(self.retired.lock().iter()).cloned().collect()
+        self.with_retired_of(None)
+    }
+
+    /// Like [`Self::all_with_retired`], but only those of `tenant`, if given.
+    pub(crate) fn with_retired_of(&self, tenant: Option<&str>) -> Vec<Arc<SubscriptionState>> {
+        let (subscriptions, retired) = (self.subscriptions.lock(), self.retired.lock());
+        let all = subscriptions.values().chain(retired.iter());
+        all.filter(|it| tenant.is_none_or(|name| it.config.tenant == name)).cloned().collect()
     }
 
     pub(crate) fn is_paused(&self, subscription: &str) -> bool {
@@ -339,9 +345,7 @@ impl Subscriptions for Registry {
     }
 
     fn list_of(&self, tenant: &str) -> Vec<SubscriptionStatus> {
-        let mut own = self.all_of(Some(tenant));
-        own.extend(self.retired.lock().iter().filter(|it| it.config.tenant == tenant).cloned());
-        statuses(own)
+        statuses(self.with_retired_of(Some(tenant)))
     }
 
     fn rejected_configuration(&self) -> Option<String> {

@@ -67,19 +67,21 @@ impl HostTimeline {
         self.recorder.lock().erase_tenant(tenant);
     }
 
-    pub(crate) fn rates(&self) -> BTreeMap<String, f64> {
-        self.rates.lock().per_second()
+    /// A subscription's outcomes per second.
+    pub(crate) fn rate(&self, subscription: &str) -> f64 {
+        self.rates.lock().per_second(subscription)
     }
 
-    /// Collects all new outcomes, and ends the running minute if it is over.
-    fn sample(&self, registry: &Registry) {
-        registry.all_with_retired().iter().for_each(|subscription| self.collect(subscription));
-
+    /// Collects the new outcomes of `tenant` or of all, and ends the running minute if it is over.
+    fn sample(&self, registry: &Registry, tenant: Option<&str>) {
         // Unlock the recorder before reading the registry. A reload locks the registry first and
         // then the recorder, so holding both here could deadlock.
         let is_over = self.recorder.lock().is_minute_over();
+        let subscriptions = registry.with_retired_of(tenant.filter(|_| !is_over));
+        subscriptions.iter().for_each(|subscription| self.collect(subscription));
+
         if is_over {
-            let sources = read_sources(registry);
+            let sources = read_sources(registry, None);
             self.recorder.lock().start_next_minute(&sources);
         }
     }
@@ -147,23 +149,27 @@ pub(crate) async fn run(
     let sampling = async {
         loop {
             sleep(INTERVAL).await;
-            timeline.sample(&registry);
+            timeline.sample(&registry, None);
+            timeline.rates.lock().drop_old();
         }
     };
     stop.run_until_cancelled(join(sampling, timeline.keep_writing(&registry))).await;
 
-    timeline.sample(&registry);
+    timeline.sample(&registry, None);
     timeline.recorder.lock().finish();
     let _ = timeout(STOP_TIMEOUT, timeline.write_minutes()).await;
 }
 
-/// The last known depth (number of messages) of each source whose broker reports one.
-fn read_sources(registry: &Registry) -> Sources {
-    let (active, depths) = (registry.all_active(), registry.last_depths(None));
+/// The last known depth (number of messages) of each source whose broker reports one. Only those
+/// of `tenant`, if given.
+fn read_sources(registry: &Registry, tenant: Option<&str>) -> Sources {
+    let (active, depths) = (registry.active_for(tenant), registry.last_depths(tenant));
+    let statuses = tenant.map_or_else(|| registry.list(), |tenant| registry.list_of(tenant));
     let in_flight: BTreeMap<_, _> =
-        registry.list().into_iter().map(|it| (it.name, it.in_flight as u64)).collect();
+        statuses.into_iter().map(|it| (it.name, it.in_flight as u64)).collect();
 
     let subscriptions = active.iter().flat_map(|active| &active.config.subscriptions);
+    let subscriptions = subscriptions.filter(|it| tenant.is_none_or(|name| it.tenant == name));
     let sources = subscriptions.filter_map(|subscription| {
         let (name, source) = (&subscription.name, &subscription.source);
         let depth = depths.get(name).copied();
@@ -188,12 +194,12 @@ pub(crate) struct TimelineApi {
 }
 
 impl TimelineApi {
-    /// A chart with the minutes that this host has in memory.
-    async fn start_chart(&self) -> Result<Chart, StoreError> {
+    /// A chart with the minutes that this host has in memory, for `tenant` or for all.
+    async fn start_chart(&self, tenant: Option<&str>) -> Result<Chart, StoreError> {
         loop {
-            self.timeline.sample(&self.registry);
-            let sources = read_sources(&self.registry);
-            if let Some(memory) = self.timeline.recorder.lock().snapshot(&sources) {
+            self.timeline.sample(&self.registry, tenant);
+            let sources = read_sources(&self.registry, tenant);
+            if let Some(memory) = self.timeline.recorder.lock().snapshot(&sources, tenant) {
                 return Ok(Chart::new(memory));
             }
 
@@ -216,7 +222,7 @@ impl TimelinePort for TimelineApi {
     ) -> StoreResult<'a, TimelineChart> {
         Box::pin(async move {
             let HostTimeline { store, host, .. } = &*self.timeline;
-            let mut chart = self.start_chart().await?;
+            let mut chart = self.start_chart(tenant).await?;
 
             chart.add_rows(store.sum(chart.query(*host, tenant, &subscriptions)).await?);
             let deployments = store.deployments(tenant.map(str::to_owned)).await?;

@@ -8,31 +8,25 @@ use tokio::time::Instant;
 /// A rate is the average over this period.
 const WINDOW: Duration = Duration::from_secs(10);
 
-/// The counts in the window, oldest first, each with its time and its subscription.
+/// Each subscription's recent counts with their times, oldest first.
 #[derive(Default)]
-pub(super) struct Rates(VecDeque<(Instant, String, u64)>);
+pub(super) struct Rates(BTreeMap<String, VecDeque<(Instant, u64)>>);
 
 impl Rates {
     pub(super) fn count(&mut self, subscription: &str, outcomes: u64) {
-        self.drop_old();
-        self.0.push_back((Instant::now(), subscription.to_owned(), outcomes));
+        self.0.entry(subscription.to_owned()).or_default().push_back((Instant::now(), outcomes));
     }
 
-    /// Omits idle subscriptions.
-    pub(super) fn per_second(&mut self) -> BTreeMap<String, f64> {
-        self.drop_old();
-
-        let mut sums = BTreeMap::<&str, u64>::new();
-        for (_, subscription, outcomes) in &self.0 {
-            *sums.entry(subscription).or_default() += outcomes;
-        }
-
-        let seconds = WINDOW.as_secs_f64();
-        sums.into_iter().map(|(name, sum)| (name.to_owned(), sum as f64 / seconds)).collect()
+    pub(super) fn per_second(&self, subscription: &str) -> f64 {
+        let counts = self.0.get(subscription).into_iter().flatten();
+        let sum: u64 = counts.filter(|(at, _)| at.elapsed() < WINDOW).map(|(_, count)| count).sum();
+        sum as f64 / WINDOW.as_secs_f64()
     }
 
-    fn drop_old(&mut self) {
-        let old = self.0.partition_point(|(at, ..)| at.elapsed() >= WINDOW);
-        self.0.drain(..old);
+    pub(super) fn drop_old(&mut self) {
+        self.0.retain(|_, counts| {
+            counts.retain(|(at, _)| at.elapsed() < WINDOW);
+            !counts.is_empty()
+        });
     }
 }

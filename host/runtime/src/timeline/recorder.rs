@@ -125,7 +125,7 @@ impl Recorder {
 
     fn end_minute(&mut self, sources: &Sources) {
         let is_idle = |it: &Figures| it.counts.total() == 0 && it.depth() == Some(0);
-        let mut rows = self.running_rows(sources);
+        let mut rows = self.running_rows(sources, None);
         rows.retain(|row| row.series == ALL || !is_idle(&row.figures));
         self.counts.clear();
 
@@ -135,8 +135,8 @@ impl Recorder {
         }
     }
 
-    fn running_rows(&self, sources: &Sources) -> Vec<MinuteRow> {
-        let counts = self.counts.iter();
+    fn running_rows(&self, sources: &Sources, tenant: Option<&str>) -> Vec<MinuteRow> {
+        let counts = self.counts.iter().filter(|(key, _)| tenant.is_none_or(|it| it == key.tenant));
         let counts = counts.map(|(key, &counts)| (key, Figures { counts, ..Figures::default() }));
 
         let mut by_series = BTreeMap::from([(ALL.to_owned(), Figures::default())]);
@@ -181,15 +181,18 @@ impl Recorder {
         }
     }
 
-    /// `None` until the store has answered.
-    pub(super) fn snapshot(&self, sources: &Sources) -> Option<Snapshot> {
+    /// `None` until the store has answered. If a `tenant` is given, the other tenants are left out.
+    pub(super) fn snapshot(&self, sources: &Sources, tenant: Option<&str>) -> Option<Snapshot> {
         self.clock.as_ref()?;
-        let ended = self.unconfirmed.values().flatten().cloned();
+        let is_wanted = |row: &&MinuteRow| {
+            row.series == ALL || tenant.is_none_or(|it| it == tenant_of(&row.series))
+        };
+        let ended = self.unconfirmed.values().flatten().filter(is_wanted).cloned();
 
         Some(Snapshot {
             running_minute: self.running_minute,
             unconfirmed_from: *self.unconfirmed.keys().next().unwrap_or(&self.running_minute),
-            rows: ended.chain(self.running_rows(sources)).collect(),
+            rows: ended.chain(self.running_rows(sources, tenant)).collect(),
         })
     }
 }

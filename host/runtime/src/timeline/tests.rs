@@ -1,7 +1,7 @@
 //! Tests how a host records its outcomes and queue depths minute by minute, and turns them into
 //! charts. The tests use paused time. `tests/store` tests the store's part.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use pumphouse_contract::Timestamp;
@@ -98,7 +98,7 @@ async fn five_minutes_outlast_an_outage_of_the_store() {
     }
 
     assert_eq!(unwritten(&recorder, "acme/orders"), [(2, 3), (3, 4), (4, 5), (5, 6), (6, 7)]);
-    assert_eq!(recorder.snapshot(&Sources::new()).unwrap().unconfirmed_from, FIRST + 2);
+    assert_eq!(recorder.snapshot(&Sources::new(), None).unwrap().unconfirmed_from, FIRST + 2);
 }
 
 #[tokio::test(start_paused = true)]
@@ -117,7 +117,7 @@ async fn an_idle_subscription_has_no_row_and_an_unknown_depth_is_not_zero() {
     assert_eq!(series, ["", "acme/", "acme/flaky", "", "acme/flaky", ""]);
 
     let subscriptions = ["idle", "flaky", "unmeasured"].map(status);
-    let chart = Chart::new(recorder.snapshot(&sources(Some(2))).unwrap());
+    let chart = Chart::new(recorder.snapshot(&sources(Some(2)), Some("acme")).unwrap());
     let hour = chart.draw(Some("acme"), &subscriptions, &[]);
     let waiting = |name: &str| &hour.subscriptions[name].waiting[55..];
 
@@ -139,7 +139,8 @@ async fn a_subscription_has_the_counts_and_deployments_of_all_its_handlers() {
         digest: "0123".into(),
     });
 
-    let chart = Chart::new(recorder.snapshot(&vec![source("orders", Some(7))]).unwrap());
+    let chart =
+        Chart::new(recorder.snapshot(&vec![source("orders", Some(7))], Some("acme")).unwrap());
     let hour = chart.draw(Some("acme"), &[status("orders")], &deployments);
     let orders = &hour.subscriptions["orders"];
 
@@ -155,8 +156,9 @@ async fn a_rate_is_the_average_of_ten_seconds() {
         advance(Duration::from_secs(1)).await;
         rates.count("orders", 4);
     }
-    assert_eq!(rates.per_second(), [("orders".to_owned(), 4.0)].into());
+    rates.drop_old();
+    assert_eq!(rates.per_second("orders").to_string(), "4");
 
     advance(Duration::from_secs(10)).await;
-    assert_eq!(rates.per_second(), BTreeMap::new());
+    assert_eq!(rates.per_second("orders").to_string(), "0");
 }

@@ -17,6 +17,7 @@ mod databases;
 mod dropping;
 mod readiness;
 mod start;
+mod tenant_costs;
 
 /// A fake compiler that never finishes a compilation. The host also runs a compiler only to
 /// *inspect* a component, and then passes 1 as the seventh argument. For that task, the script

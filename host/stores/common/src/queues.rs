@@ -73,4 +73,7 @@ pub trait StoreQueues: Send + Sync {
 
     /// All queues that have messages.
     fn depths(&self) -> StoreResult<'_, Vec<QueueDepth>>;
+
+    /// Like [`Self::depths`], but reads only these tenants' queues.
+    fn depths_of(&self, tenants: Vec<String>) -> StoreResult<'_, Vec<QueueDepth>>;
 }

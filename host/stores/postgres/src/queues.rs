@@ -135,6 +135,13 @@ impl StoreQueues for PostgresQueues {
     fn depths(&self) -> StoreResult<'_, Vec<QueueDepth>> {
         Box::pin(async { self.0.query(SELECT_DEPTHS, &[]).await?.iter().map(read_depth).collect() })
     }
+
+    fn depths_of(&self, tenants: Vec<String>) -> StoreResult<'_, Vec<QueueDepth>> {
+        Box::pin(async move {
+            let select = format!("{SELECT_DEPTHS} AND tenant = ANY ($1)");
+            self.0.query(&select, &[&tenants]).await?.iter().map(read_depth).collect()
+        })
+    }
 }
 
 fn read_depth(row: &Row<'_>) -> Result<QueueDepth> {

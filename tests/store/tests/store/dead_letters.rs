@@ -355,6 +355,7 @@ async fn a_summary_has_the_causes_times_and_counts(hosts: Hosts) {
         (DESTINATION, Resolved, 1, 7),
     ];
     assert_eq!(Vec::from_iter(rows), expected);
+    assert_eq!(index.counts_of(vec!["sqs former".into()]).await.unwrap(), counts[2..3]);
 }
 
 async fn an_import_keeps_the_most_advanced_state(hosts: Hosts) {

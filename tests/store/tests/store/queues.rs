@@ -61,6 +61,8 @@ async fn a_message_comes_back_as_it_was_until_its_tenant_removes_it(hosts: Hosts
         [&one, &two, &three]
     );
     assert_eq!(depths(b).await, [("mails".into(), 1, 30), ("orders".into(), 2, 10)]);
+    assert_eq!(b.queues.depths_of(vec!["acm".into(), "acme".into()]).await.unwrap().len(), 2);
+    assert_eq!(b.queues.depths_of(vec!["acm".into()]).await, Ok(Vec::new()));
     assert_eq!(read(b, "acm").await, []);
 
     b.queues.remove("acm".into(), vec!["2".into()]).await.unwrap();

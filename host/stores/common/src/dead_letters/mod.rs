@@ -106,6 +106,9 @@ pub trait Index: Send + Sync {
     /// Counts the entries by destination and state.
     fn counts(&self) -> StoreResult<'_, Vec<EntryCount>>;
 
+    /// Like [`Self::counts`], but reads only the entries of these destinations.
+    fn counts_of(&self, destinations: Vec<String>) -> StoreResult<'_, Vec<EntryCount>>;
+
     /// Returns a dead letter with its message, unless it was redriven or discarded. `id` is the
     /// dead letter's id, or that of the original message.
     fn get(&self, id: String) -> StoreResult<'_, Option<DeadLetter>>;

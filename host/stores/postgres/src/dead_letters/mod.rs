@@ -198,7 +198,11 @@ impl Index for PostgresIndex {
     }
 
     fn counts(&self) -> StoreResult<'_, Vec<EntryCount>> {
-        Box::pin(async { query::counts(self.caught_up().await).await })
+        Box::pin(async { query::counts(self.caught_up().await, None).await })
+    }
+
+    fn counts_of(&self, destinations: Vec<String>) -> StoreResult<'_, Vec<EntryCount>> {
+        Box::pin(async move { query::counts(self.caught_up().await, Some(destinations)).await })
     }
 
     fn get(&self, id: String) -> StoreResult<'_, Option<DeadLetter>> {

@@ -48,7 +48,7 @@ const MATCHES: &str = "
 
 const SELECT_COUNTS: &str = "
     SELECT destination, state, count(*), min(rejected_at) AS oldest FROM pumphouse.dead_letters
-    WHERE state != 2 GROUP BY destination, state";
+    WHERE state != 2 AND ($1::text[] IS NULL OR destination = ANY ($1)) GROUP BY destination, state";
 
 const SELECT_STORED: &str =
     "SELECT id, size IS NOT NULL AS has_message FROM pumphouse.dead_letters WHERE id = ANY ($1)";
@@ -159,8 +159,12 @@ pub(super) async fn count_matches(
     rows.iter().map(|row| Ok((row.get("destination")?, row.unsigned("count")?))).collect()
 }
 
-pub(super) async fn counts(database: &Database) -> Result<Vec<EntryCount>> {
-    let rows = database.query(SELECT_COUNTS, &[]).await?;
+/// Counts the entries of these destinations, or of all.
+pub(super) async fn counts(
+    database: &Database,
+    destinations: Option<Vec<String>>,
+) -> Result<Vec<EntryCount>> {
+    let rows = database.query(SELECT_COUNTS, &[&destinations]).await?;
     rows.iter().map(read_count).collect()
 }
 

@@ -292,7 +292,11 @@ impl Index for SqliteIndex {
     }
 
     fn counts(&self) -> StoreResult<'_, Vec<EntryCount>> {
-        self.read(query::counts)
+        self.read(|sql| query::counts(sql, None))
+    }
+
+    fn counts_of(&self, destinations: Vec<String>) -> StoreResult<'_, Vec<EntryCount>> {
+        self.read(move |sql| query::counts(sql, Some(&destinations)))
     }
 
     fn get(&self, id: String) -> StoreResult<'_, Option<DeadLetter>> {

@@ -16,10 +16,6 @@ use serde_json::json;
 use super::rows::{read_entry, read_position};
 use crate::time::{from_sql, to_sql};
 
-const SELECT_COUNTS: &str = "
-    SELECT destination, state, count(*), min(rejected_at) FROM entries INDEXED BY entries_by_group
-    WHERE state != 2 GROUP BY destination, state";
-
 // Conditions for `select`. Each has one parameter, which is a JSON list. For the first two, it
 // lists the destinations in the configuration. A waiting entry of any other destination counts as
 // missing.
@@ -41,13 +37,22 @@ const FROM_EXAMPLE: &str = "
     FROM entries WHERE destination = part.destination AND state IN (0, 3)
     AND group_id = part.group_id AND cause_hash";
 
-pub(super) fn counts(sql: &Connection) -> Result<Vec<EntryCount>> {
+/// Counts the entries of these destinations, or of all.
+pub(super) fn counts(sql: &Connection, destinations: Option<&[String]>) -> Result<Vec<EntryCount>> {
+    let condition = if destinations.is_some() { IS_IN_DESTINATIONS } else { "true" };
+    let statement = format!(
+        "SELECT destination, state, count(*), min(rejected_at)
+        FROM entries INDEXED BY entries_by_group
+        WHERE state != 2 AND {condition} GROUP BY destination, state"
+    );
+    let values = destinations.map(|names| json!(names).to_string());
+
     let read_count = |row: &Row<'_>| {
         let (destination, state, count, oldest): (String, i16, i64, i64) = row.try_into()?;
         let state = EntryState::from_number(state);
         Ok(EntryCount { destination, state, count: count.unsigned_abs(), oldest: from_sql(oldest) })
     };
-    sql.prepare(SELECT_COUNTS)?.query_map([], read_count)?.collect()
+    sql.prepare(&statement)?.query_map(params_from_iter(values), read_count)?.collect()
 }
 
 pub(super) fn count_matches(sql: &Connection, query: &Query) -> Result<BTreeMap<String, u64>> {
@@ -100,7 +105,9 @@ pub(super) fn list(
     after: Option<String>,
     limit: usize,
 ) -> Result<Vec<Entry>> {
-    let (matches, values) = select(query, Some("entries_by_time"));
+    let is_for_tenant = query.filter.owner.is_some();
+    let index = if is_for_tenant { "entries_by_destination" } else { "entries_by_time" };
+    let (matches, values) = select(query, Some(index));
     read_page(sql, &matches, values, after, limit)
 }
 
@@ -127,9 +134,11 @@ fn read_page(
 
 fn select_for_grouping(query: &Query) -> (String, Vec<Value>) {
     // `entries_by_group` lacks the columns that these filters need. Looking up each row in the
-    // order of that index would be slower than scanning the table and sorting.
-    let reads_errors = query.filter.text.is_some() || query.filter.duplicates;
-    select(query, (!reads_errors).then_some("entries_by_group"))
+    // order of that index would be slower than scanning the table and sorting, unless only one
+    // tenant's rows are wanted.
+    let Filter { text, duplicates, owner, .. } = &query.filter;
+    let scans_table = (text.is_some() || *duplicates) && owner.is_none();
+    select(query, (!scans_table).then_some("entries_by_group"))
 }
 
 /// Returns the clauses `FROM` and `WHERE` for a query, and their parameters. `index` is the SQL

@@ -137,6 +137,14 @@ impl StoreQueues for SqliteQueues {
         self.database
             .run(|sql| sql.prepare_cached(SELECT_DEPTHS)?.query_map([], read_depth)?.collect())
     }
+
+    fn depths_of(&self, tenants: Vec<String>) -> StoreResult<'_, Vec<QueueDepth>> {
+        let select = format!("{SELECT_DEPTHS} WHERE tenant IN (SELECT value FROM json_each(?))");
+        let tenants = serde_json::Value::from(tenants).to_string();
+        self.database.run(move |sql| {
+            sql.prepare_cached(&select)?.query_map([tenants], read_depth)?.collect()
+        })
+    }
 }
 
 fn read_message(row: &Row<'_>) -> Result<QueuedMessage> {
