@@ -3,11 +3,11 @@
 
 use std::fs;
 use std::thread::{self, sleep};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_e2e::script::{done, done_after};
-use pumphouse_e2e::{Cgroup, Host, TIMEOUT, TestEnv, cpu_seconds, get, request};
+use pumphouse_e2e::{Cgroup, Host, Line, TIMEOUT, TestEnv, cpu_seconds, get, request};
 use pumphouse_test_brokers::Postgres;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
@@ -202,16 +202,19 @@ fn measure_store(sizes: &Sizes) -> Result<()> {
     Ok(())
 }
 
-/// The milliseconds from sending a message until its tenant has handled it.
+/// The milliseconds from sending a message until its tenant has handled it. The end is the time in
+/// the handler's log line, because reading the log takes longer the more tenants have written to it.
 fn probe(env: &TestEnv, host: &Host, tenant: usize, key: usize) -> Result<f64> {
-    sleep(POLL_INTERVAL);
-    let (started, done_before) = (Instant::now(), host.log.done_ids().len());
+    let sent_at = SystemTime::now();
     let id = send(env, tenant, key, &done().to_string())?;
-    while !host.log.done_ids().iter().skip(done_before).any(|done| *done == id) {
-        ensure!(started.elapsed() < TIMEOUT, "the quiet tenant's message wasn't handled");
-        sleep(Duration::from_micros(250));
+    let is_done = |line: &Line| line.field("message_id") == id && line.field("text") == "done";
+    loop {
+        sleep(POLL_INTERVAL);
+        if let Some(line) = host.log.lines().into_iter().find(is_done) {
+            return Ok(SystemTime::from(line.at()).duration_since(sent_at)?.as_secs_f64() * 1e3);
+        }
+        ensure!(sent_at.elapsed()? < TIMEOUT, "the quiet tenant's message wasn't handled");
     }
-    Ok(started.elapsed().as_secs_f64() * 1e3)
 }
 
 fn median_delay(env: &TestEnv, host: &Host, tenant: usize, sizes: &Sizes) -> Result<f64> {
