@@ -211,7 +211,7 @@ impl Pump {
         health.pause_ended(self.context.now());
         self.context.pause_source(|reasons| reasons.is_paused = false);
         signals.pause.resume();
-        self.context.hold().end();
+        self.end_hold();
     }
 
     /// Starts no calls for this long, because the handler asked for a hold on another host.
@@ -243,6 +243,10 @@ impl Pump {
 
     /// Ends a hold, but not a pause.
     pub fn end_hold(&self) {
+        if self.context.hold().is_active() {
+            let bindings = self.context.bindings.iter();
+            bindings.for_each(|binding| binding.recorder().activity.results.forget_holds());
+        }
         self.context.hold().end();
     }
 

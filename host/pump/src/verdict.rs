@@ -95,23 +95,26 @@ pub(crate) fn is_in_window(at: u64, now: u64) -> bool {
 
 /// How many recent messages have succeeded, and how many have failed.
 fn count_recent(hosts: &[&Results], now: u64) -> (u64, u64) {
-    let mut seconds = BTreeMap::<u64, (u64, f64)>::new();
+    let mut seconds = BTreeMap::<u64, (f64, f64)>::new();
     for &(at, count) in hosts.iter().flat_map(|it| &it.successes) {
-        seconds.entry(at).or_default().0 += count;
+        seconds.entry(at).or_default().0 += count as f64;
     }
     for (at, count) in failed_messages(hosts) {
         seconds.entry(at).or_default().1 += count;
     }
 
-    let (mut succeeded, mut failed) = (0, 0.0);
+    let (mut succeeded, mut failed) = (0.0, 0.0);
     for (at, second) in seconds.into_iter().rev() {
-        if !is_in_window(at, now) && succeeded + failed as u64 >= MIN_MESSAGES {
+        // An old second may have a whole burst, of which only the missing messages count.
+        let missing = MIN_MESSAGES as f64 - succeeded - failed;
+        let share = if is_in_window(at, now) { 1.0 } else { missing / (second.0 + second.1) };
+        if share <= 0.0 {
             break;
         }
-        succeeded += second.0;
-        failed += second.1;
+        succeeded += second.0 * share.min(1.0);
+        failed += second.1 * share.min(1.0);
     }
-    (succeeded, f64::round(failed) as u64)
+    (f64::round(succeeded) as u64, f64::round(failed) as u64)
 }
 
 /// The messages whose latest result on any host is a failure. Returns the time of each message in

@@ -208,6 +208,11 @@ pub trait Version: Send + Sync {
     /// SHA-256 of the component, in hexadecimal.
     fn digest(&self) -> &str;
 
+    /// A hash of its settings and secrets. It must not leave this process.
+    fn values_hash(&self) -> u64 {
+        0
+    }
+
     /// Whether a fault with this much text may be logged now. If not, the line is counted as
     /// dropped. The first fault of each kind may always be logged.
     fn may_log_fault(&self, _kind: FaultKind, _text_bytes: usize) -> bool {

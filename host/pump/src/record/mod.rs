@@ -46,6 +46,7 @@ use self::spans::DeliverySpan;
 use self::subscription::SubscriptionRecorder;
 use crate::incoming::Incoming;
 use crate::settings::{BindingSettings, Subscription};
+use crate::verdict::STALLED_AFTER_SECONDS;
 
 /// A handler that defers a new message for longer schedules it, and doesn't wait out an outage.
 const MAX_OUTAGE_DELAY: Duration = Duration::from_mins(15);
@@ -72,7 +73,7 @@ impl Recorder {
         };
         let activity = parent.carryover.activity_of(&name);
         match binding {
-            Some(binding) => activity.results.set_version(binding.handler.version().digest()),
+            Some(binding) => activity.results.set_version(&*binding.handler.version()),
             None => activity.results.clear(), // a reload may have repaired the filters
         }
 
@@ -156,6 +157,13 @@ impl Recorder {
         // about the source's messages.
         if let Some(action) = action {
             self.record_unfinished_attempt(record, decision, action);
+            // This message doesn't wait for its hold, but all others do.
+            let hold = record.call.as_ref().and_then(|it| it.report.hold);
+            if *decision != Decision::Ack
+                && hold >= Some(Duration::from_secs(STALLED_AFTER_SECONDS))
+            {
+                self.record_hold(record, hold);
+            }
         }
         self.end_span(record, decision);
 
@@ -187,9 +195,7 @@ impl Recorder {
         }
         let is_success = match called {
             // The first test spares most messages a look at the current version.
-            Some(it) => {
-                self.activity.results.is_of_version(it.digest()) || self.is_current(Some(&**it))
-            }
+            Some(it) => self.activity.results.is_of_version(&**it) || self.is_current(Some(&**it)),
             // A skipped duplicate doesn't show that the handler works. But a skipped retry is the
             // end of a message that may have counted as failed.
             None => !incoming.may_be_first_delivery(),
@@ -225,12 +231,7 @@ impl Recorder {
     /// for. Sends the call to `tail` and the trace, and then clears it from the record. A hold can
     /// be long, so the next call gets a new span.
     pub(crate) fn retry_after_hold(&self, record: &mut AttemptRecord<'_>, decision: &Decision) {
-        let (incoming, hold) =
-            (record.incoming, record.call.as_ref().and_then(|it| it.report.hold));
-        let id = short_id(incoming.message);
-        let cause = format!("message {id} asked for a hold, which `pumphouse resume` ends");
-        let called = record.version.as_deref();
-        self.record_unfinished(incoming, called, UnfinishedKind::Held, &cause, hold);
+        self.record_hold(record, record.call.as_ref().and_then(|it| it.report.hold));
         self.end_span(record, decision);
         self.show_in_tail(record, || Outcome::Defer(None));
 
@@ -371,6 +372,13 @@ impl Recorder {
         self.record_unfinished(record.incoming, record.version.as_deref(), kind, &cause, retry_in);
     }
 
+    fn record_hold(&self, record: &AttemptRecord<'_>, hold: Option<Duration>) {
+        let id = short_id(record.incoming.message);
+        let cause = format!("message {id} asked for a hold, which `pumphouse resume` ends");
+        let called = record.version.as_deref();
+        self.record_unfinished(record.incoming, called, UnfinishedKind::Held, &cause, hold);
+    }
+
     fn record_unfinished(
         &self,
         incoming: &Incoming<'_>,
@@ -401,12 +409,12 @@ impl Recorder {
     /// which has outlasted a deployment.
     fn is_current(&self, called: Option<&dyn Version>) -> bool {
         self.follow_version();
-        called.is_none_or(|called| self.activity.results.is_of_version(called.digest()))
+        called.is_none_or(|called| self.activity.results.is_of_version(called))
     }
 
     fn follow_version(&self) {
         if let Some(handler) = &self.handler {
-            self.activity.results.set_version(handler.version().digest());
+            self.activity.results.set_version(&*handler.version());
         }
     }
 

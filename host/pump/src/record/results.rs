@@ -1,6 +1,7 @@
 //! Keeps the [`Results`] of a binding's recent messages on this host. `verdict.rs` judges them.
 //!
-//! Only a confirmed acknowledgement is a success. A new version starts without any results.
+//! Only a confirmed acknowledgement is a success. A new version starts without any results, and so
+//! does one whose settings or secrets have changed.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -9,6 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::health::{Results, Streak};
+use pumphouse_contract::ports::Version;
 
 use crate::verdict::{
     FORGET_AFTER_SECONDS, MIN_MESSAGES, REJECTION_SECONDS, SAMPLE_SIZE, is_in_window, join,
@@ -52,6 +54,7 @@ pub(crate) struct RecentResults(Mutex<State>);
 #[derive(Debug, Default)]
 struct State {
     version: String,
+    values_hash: u64,
     /// When the previous version had its last result.
     previous_result_at: Option<u64>,
     /// The seconds that have results, oldest first.
@@ -79,16 +82,29 @@ struct Second {
 }
 
 impl RecentResults {
-    pub(crate) fn is_of_version(&self, digest: &str) -> bool {
-        self.0.lock().version == digest
+    pub(crate) fn is_of_version(&self, version: &dyn Version) -> bool {
+        self.0.lock().is_of_version(version)
     }
 
     /// Forgets everything if the results belong to another version.
-    pub(crate) fn set_version(&self, digest: &str) {
+    pub(crate) fn set_version(&self, version: &dyn Version) {
         let mut state = self.0.lock();
-        if state.version != digest {
-            let previous_result_at = state.seconds.back().map(|it| it.at);
-            *state = State { version: digest.to_owned(), previous_result_at, ..State::default() };
+        if !state.is_of_version(version) {
+            *state = State {
+                version: version.digest().to_owned(),
+                values_hash: version.values_hash(),
+                previous_result_at: state.seconds.back().map(|it| it.at),
+                ..State::default()
+            };
+        }
+    }
+
+    /// Call this if somebody has ended a hold early. The waits for its end are over then.
+    pub(crate) fn forget_holds(&self) {
+        let mut state = self.0.lock();
+        if state.holds.is_some() {
+            state.waits = None;
+            state.end_holds();
         }
     }
 
@@ -188,6 +204,10 @@ impl RecentResults {
 }
 
 impl State {
+    fn is_of_version(&self, version: &dyn Version) -> bool {
+        self.version == version.digest() && self.values_hash == version.values_hash()
+    }
+
     /// Callers read the clock before they get the lock, so a later result may have overtaken them.
     fn second_of(&self, time: Timestamp) -> u64 {
         let at = seconds(time);

@@ -230,12 +230,24 @@ async fn an_outage_is_unhealthy_while_its_messages_die_and_until_others_succeed(
         publish(&setup, "during", 59, None).await;
         assert_stays(&pump, false, 30 * 60).await;
         assert_eq!(dead_letters(&setup), 59);
-        let text = "59 of the last 59 messages failed; last cause: handler failed (error): conn";
+        let text = "10 of the last 10 messages failed; last cause: handler failed (error): conn";
         assert_problem(&pump, Condition::Failing, text);
 
         is_down.store(false, Ordering::Relaxed);
         publish(&setup, "after", 10, None).await;
         assert_stays(&pump, true, 120).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_old_burst_counts_only_for_what_the_last_ten_messages_lack() {
+    for (burst, latest, is_healthy) in [("good", "bad", false), ("bad", "good", true)] {
+        let (setup, _) = with_service(1);
+        let pump = setup.start();
+        publish(&setup, burst, 100, None).await;
+        sleep(Duration::from_secs(70)).await;
+        publish(&setup, latest, 9, None).await;
+        assert_stays(&pump, is_healthy, 120).await;
     }
 }
 
@@ -539,7 +551,8 @@ impl Handler for Deployed {
     }
 }
 
-struct Fixed(FakeHandler);
+/// Another component than that of a `FakeHandler`, with the hash of its values.
+struct Fixed(FakeHandler, u64);
 
 impl Version for Fixed {
     fn name(&self) -> &str {
@@ -548,6 +561,10 @@ impl Version for Fixed {
 
     fn digest(&self) -> &str {
         "fedcba9876543210"
+    }
+
+    fn values_hash(&self) -> u64 {
+        self.1
     }
 
     fn ready(&self) -> BoxFuture<'_, Result<Box<dyn Call>, Fault>> {
@@ -564,7 +581,7 @@ async fn a_new_version_is_not_excused_by_the_successes_of_the_old_one() {
     publish(&setup, "good", 500, None).await;
 
     let broken = FakeHandler::new(|_, _| async { Err(Fault::new(FaultKind::Trap, "boom")) });
-    *handler.0.lock().unwrap() = Arc::new(Fixed(broken));
+    *handler.0.lock().unwrap() = Arc::new(Fixed(broken, 0));
     assert!(pump.status().awaits_first_success, "messages have just arrived");
     sleep(Duration::from_secs(15)).await;
     assert!(!pump.status().awaits_first_success, "they have stopped");
@@ -572,6 +589,22 @@ async fn a_new_version_is_not_excused_by_the_successes_of_the_old_one() {
     assert!(pump.status().awaits_first_success);
     publish(&setup, "next", 4, None).await;
     assert_problem(&pump, Condition::Failing, "5 of the last 5 messages failed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn changed_settings_are_judged_like_a_new_version() {
+    let mut setup = with_handler(always(Outcome::Ack));
+    let handler = Arc::new(Deployed(Mutex::new(Arc::new(Fixed(always(Outcome::Ack), 1)))));
+    setup.binding().handler = handler.clone();
+    let pump = setup.start();
+    publish(&setup, "good", 500, None).await;
+
+    *handler.0.lock().unwrap() = Arc::new(Fixed(always(Outcome::Defer(None)), 2));
+    publish(&setup, "next", 5, None).await;
+    assert_problem(&pump, Condition::Failing, "5 of the last 5 messages failed");
+
+    *handler.0.lock().unwrap() = Arc::new(Fixed(always(Outcome::Ack), 1));
+    assert!(pump.status().is_healthy());
 }
 
 #[tokio::test(start_paused = true)]
@@ -611,7 +644,7 @@ async fn a_new_version_is_not_blamed_for_the_failures_of_the_old_one() {
     assert_problem(&pump, Condition::Failing, "boom");
 
     // The old version's second calls are still running.
-    *handler.0.lock().unwrap() = Arc::new(Fixed(always(Outcome::Ack)));
+    *handler.0.lock().unwrap() = Arc::new(Fixed(always(Outcome::Ack), 0));
     assert_stays(&pump, true, 20).await;
     assert_eq!(pump.status().activity.counts.failed, 20);
 }

@@ -115,6 +115,18 @@ async fn the_successes_between_holds_do_not_hide_a_message_that_keeps_asking_for
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_long_hold_is_a_stall_even_if_its_message_does_not_wait_for_it() {
+    let mut setup = always_holding(Duration::from_mins(10), Some(Duration::from_mins(20)));
+    setup.subscription.settings.policy.budget = Budget::Deliveries(5);
+    let pump = setup.start();
+    sleep(Duration::from_secs(70)).await;
+    assert_eq!(pump.status().condition, Condition::Stalled);
+
+    pump.resume();
+    assert!(pump.status().is_healthy());
+}
+
+#[tokio::test(start_paused = true)]
 async fn retries_after_a_hold_are_free_for_an_hour_or_until_the_window_ends() {
     for (window, minutes) in [(None, 60), (Some(Duration::from_mins(5)), 5)] {
         let mut setup = always_holding(Duration::from_secs(30), None);

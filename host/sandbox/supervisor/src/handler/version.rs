@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::future::ready;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -42,6 +43,7 @@ impl fmt::Debug for PreparedVersion {
 /// A version that runs in the sandbox.
 pub struct LoadedVersion {
     pub(super) context: Arc<VersionContext>,
+    values_hash: u64,
     logged_faults: Mutex<BTreeSet<FaultKind>>,
 }
 
@@ -61,6 +63,8 @@ impl LoadedVersion {
         let digest = component.file.digest.clone();
         let worker_spec = spec.for_worker();
         warn_about_values(&worker_spec);
+        let values_hash =
+            BuildHasherDefault::<DefaultHasher>::new().hash_one(worker_spec.grants.values());
 
         let network = resources.workers.network();
         let roots = if resources.linked_worker.has_http_mock() {
@@ -99,7 +103,7 @@ impl LoadedVersion {
             starts: StartMonitor::default(),
             component,
         });
-        Ok(Arc::new(Self { context, logged_faults: Mutex::default() }))
+        Ok(Arc::new(Self { context, values_hash, logged_faults: Mutex::default() }))
     }
 
     /// The version's component, for
@@ -162,6 +166,10 @@ impl Version for LoadedVersion {
 
     fn digest(&self) -> &str {
         &self.context.remote.digest
+    }
+
+    fn values_hash(&self) -> u64 {
+        self.values_hash
     }
 
     fn may_log_fault(&self, kind: FaultKind, text_bytes: usize) -> bool {

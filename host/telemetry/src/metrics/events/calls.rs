@@ -59,7 +59,7 @@ impl CallMetrics {
             ),
             aborted: scope.counter(
                 "pumphouse_aborted_calls_total",
-                "Calls that the host aborted, because their tenant lacked memory or connections",
+                "Calls that the host aborted for lack of memory or connections, or at a shutdown",
             ),
             cpu_time: scope.histogram(
                 "pumphouse_handler_cpu_time_seconds",
