@@ -179,8 +179,7 @@ impl Committer {
         // Publishing may be aborted to free memory, because a later try publishes the messages.
         // That isn't safe if a transaction was committed without a mark: the later try would call
         // the handler again, and so apply the transaction twice.
-        let must_finish = attempt.record.has_committed && !self.settings.has_marks_in_database();
-        let abortable = if must_finish { None } else { outbox.as_deref() };
+        let abortable = if self.has_unmarked_commit(attempt) { None } else { outbox.as_deref() };
         match unless_aborted(abortable, self.publish(messages, is_canary, attempt)).await {
             Ok(published) => match published? {
                 Ok(()) => {}
@@ -193,6 +192,10 @@ impl Committer {
             }
         }
         Ok(CallEnd::Finished(call))
+    }
+
+    fn has_unmarked_commit(&self, attempt: &Attempt<'_>) -> bool {
+        attempt.record.has_committed && !self.settings.has_marks_in_database()
     }
 
     /// Takes the handler's messages out of its outbox.
@@ -338,12 +341,24 @@ impl Committer {
             self.publisher.require_destinations(&pending);
         }
 
-        let mut waiting_canary = None;
+        let (mut waiting_canary, mut confirmed_when_saved) = (None, None);
         let mut failures = Count(0);
         loop {
             let published = self.publisher.publish_unconfirmed(&pending, span.as_deref());
             let result = attempt.waiter.recall.run_with_grace(published).await;
             attempt.record.published = pending.confirmed();
+
+            // The host may stop before the destination works again. Without a mark, the next
+            // delivery would then repeat the transaction (T-6).
+            let confirmed = Some(attempt.record.published.len());
+            if let (Err(Recalled) | Ok(Err(PublishFailure::Outage)), Some(unsent)) =
+                (&result, &self.unsent)
+                && self.has_unmarked_commit(attempt)
+                && confirmed != confirmed_when_saved
+                && Box::pin(unsent.try_save(pending.encode_unconfirmed(), attempt)).await
+            {
+                confirmed_when_saved = confirmed;
+            }
 
             let refusal = match result? {
                 Ok(()) => break,

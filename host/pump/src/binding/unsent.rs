@@ -19,7 +19,8 @@ use crate::incoming::Incoming;
 use crate::settings::BindingSettings;
 use crate::waiter::Recalled;
 
-const TIDY_TIMEOUT: Duration = Duration::from_secs(1);
+/// For the requests that a delivery can do without.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The unsent messages of one handler that has a database.
 pub(super) struct Unsent {
@@ -74,6 +75,15 @@ impl Unsent {
         Ok(())
     }
 
+    /// Like [`Self::save`], but tries only once, and also works after a recall. Returns whether the
+    /// store has the messages.
+    pub(super) async fn try_save(&self, messages: Bytes, attempt: &mut Attempt<'_>) -> bool {
+        let key = self.key(attempt.incoming);
+        let is_saved = timeout(SHORT_TIMEOUT, self.store.save(&key, messages)).await == Ok(Ok(()));
+        attempt.has_unsent |= is_saved;
+        is_saved
+    }
+
     /// Call this when all messages are published.
     pub(super) async fn remove(&self, attempt: &mut Attempt<'_>) -> Result<(), Recalled> {
         let key = self.key(attempt.incoming);
@@ -85,7 +95,7 @@ impl Unsent {
     /// them. If the store is down, they stay, so that the delivery doesn't wait for it.
     pub(super) async fn tidy(&self, incoming: &Incoming<'_>) {
         if self.publishes && !incoming.may_be_first_delivery() {
-            let _ = timeout(TIDY_TIMEOUT, self.store.remove(&self.key(incoming))).await;
+            let _ = timeout(SHORT_TIMEOUT, self.store.remove(&self.key(incoming))).await;
         }
     }
 

@@ -7,7 +7,8 @@ use pumphouse_pump::Recipients::Unfinished;
 use pumphouse_pump::RedriveError;
 
 use super::{assert_rejected, handle, strict};
-use crate::common::ledger::{Has, Publish, redriven};
+use crate::common::ledger::{Has, Ledger, Publish, redriven};
+use crate::common::{eventually, stop};
 
 const WITH_DATABASE: [Has; 2] = [Has::Database, Has::MarksInDatabase];
 
@@ -18,6 +19,28 @@ async fn t_6_without_a_dead_letter_destination_a_committed_message_stays() {
         setup.subscription.sinks.dead_letter = None;
         ledger.records().publishes.extend([Publish::Refused; 2]);
 
+        handle(&setup, "a").await;
+
+        let records = ledger.records();
+        assert_eq!(records.bodies(), ["0 0", "0 1", "0 2"]);
+        assert_eq!((records.rows_of("a"), records.unsent.len()), (1, 0), "{has:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn t_6_a_stop_during_a_destinations_outage_repeats_no_transaction() {
+    for has in WITH_DATABASE {
+        let ledger = Ledger::default();
+        let setup = ledger.setup(has);
+        ledger.records().is_destination_away = true;
+        setup.source.publish("a", None);
+        let pump = setup.start();
+        eventually("the outage", || pump.status().problem.is_some()).await;
+        stop(&pump).await;
+
+        ledger.records().is_destination_away = false;
+        let setup = ledger.setup(has);
+        setup.source.add_lost_deliveries("a", 1);
         handle(&setup, "a").await;
 
         let records = ledger.records();
