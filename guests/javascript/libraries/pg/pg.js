@@ -307,7 +307,7 @@ export class Pool extends EventEmitter {
       this.emit("release", error, client);
       if (error || this.ending || client._ending) return this.#remove(client);
       this.#acquired.delete(client);
-      currentSession().disconnect(connectionOf(client));
+      currentSession().release(connectionOf(client));
       this.#idle.push(client);
     };
     this.emit("acquire", client);

@@ -18,6 +18,7 @@ class Session {
   #open = new Set();
   /** The other connections' actions, oldest first. */
   #waiting = [];
+  #hasReleasedChanges = false;
 
   constructor() {
     openResources.add(this);
@@ -35,11 +36,20 @@ class Session {
 
   /** Rolls back the connection's transaction, as closing it does. */
   disconnect(connection) {
+    return this.#rollBack(connection, () => console.warn("client closed without COMMIT; its changes are rolled back"));
+  }
+
+  /** With pg, a client that returns to its pool leaves its transaction to the next user. So here, an ack fails. */
+  release(connection) {
+    return this.#rollBack(connection, () => (this.#hasReleasedChanges = true));
+  }
+
+  #rollBack(connection, onChanges) {
     if (!this.isBusy(connection)) return Promise.resolve();
 
     return this.#schedule(connection, () => {
       const [{ rowCount }] = execute(connection, "ROLLBACK", [], false);
-      if (rowCount > 0) console.warn("client closed without COMMIT; its changes are rolled back");
+      if (rowCount > 0) onChanges();
     });
   }
 
@@ -61,6 +71,8 @@ class Session {
       throw new Error(
         "the handler answered inside a transaction, so it is rolled back; is a COMMIT or an `await` missing?",
       );
+    if (this.#hasReleasedChanges)
+      throw new Error("a client was released with uncommitted changes, so they are rolled back; is a COMMIT missing?");
   }
 
   close() {

@@ -3,10 +3,13 @@
 install.py also pins the drivers' versions, so the private names that we use here can't change unnoticed.
 """
 
+from contextlib import nullcontext
+
 
 def patch_psycopg(psycopg):
     patch_connecting(psycopg)
     patch_values(psycopg)
+    patch_executemany(psycopg)
 
     # Stop psycopg from preparing statements, by giving all cursors the method of `ClientCursor`, which never does. The
     # host prepares statements itself, and our `PGconn` has no methods for that.
@@ -61,6 +64,20 @@ def patch_values(psycopg):
         return b"NULL" if text is None else psycopg.pq.Escaping().escape_literal(text)
 
     psycopg.adapt.Dumper.quote = psycopg.types.string.BytesDumper.quote = quote
+
+
+def patch_executemany(psycopg):
+    """The real driver uses a pipeline, whose statements succeed or fail together even with `autocommit`."""
+    kind = psycopg._cursor_base.BaseCursor
+    original = kind._executemany_gen_no_pipeline
+
+    def in_one_transaction(cursor, *args, **kwargs):
+        connection = cursor._conn.pgconn._session.connection
+        is_separate = cursor._conn.autocommit and not connection._is_in_transaction()
+        with connection.transaction() if is_separate else nullcontext():
+            yield from original(cursor, *args, **kwargs)
+
+    kind._executemany_gen_no_pipeline = in_one_transaction
 
 
 def patch_pool(psycopg_pool):

@@ -8,7 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::errors::{NOT_SUPPORTED, Result, error};
 
-const ADVICE: &str = "use one handler for each, or connect through `grants.tcp`";
+const ADVICE: &str = "use one handler for each, or connect through `grants.tcp`; the first name may \
+    be from an earlier message, and counts until the host restarts or gets another version";
 
 /// The servers and the database that a version's connections have named. Clones share them.
 #[derive(Clone, Default)]

@@ -9,7 +9,8 @@
 //!
 //! Start at `runner`, which takes a connection's statements through these modules:
 //!
-//! - `syntax` and `statement` find out what a statement does.
+//! - `syntax` and `statement` find out what a statement does, and `functions` what those do that it
+//!   calls.
 //! - `addresses` notices connections that are meant for different databases.
 //! - `settings` gives the server the settings of the connection that runs.
 //! - `savepoints` builds the connections' transactions from savepoints, and `visibility` notices if
@@ -18,6 +19,7 @@
 
 mod addresses;
 mod errors;
+mod functions;
 mod manual;
 mod runner;
 mod savepoints;
@@ -32,6 +34,7 @@ mod visibility;
 use pumphouse_contract::ports::{Parameter, QueryResult, Queryable, SqlError, TransactionStatus};
 
 pub use crate::addresses::Addresses;
+use crate::functions::Functions;
 use crate::runner::Runner;
 use crate::server::Server;
 use crate::state::CallState;
@@ -40,6 +43,7 @@ pub use crate::state::{Autocommit, Connection};
 /// The connections of one instance of a handler.
 pub struct Session {
     addresses: Addresses,
+    functions: Functions,
     call: CallState,
 }
 
@@ -57,7 +61,7 @@ impl Session {
     /// `addresses` are those of the handler's version.
     #[must_use]
     pub fn new(addresses: Addresses) -> Self {
-        Self { addresses, call: CallState::default() }
+        Self { addresses, functions: Functions::new(), call: CallState::default() }
     }
 
     /// Runs statements until one fails, and returns a result for each. Updates the connection's
@@ -72,7 +76,8 @@ impl Session {
         connection: &mut Connection,
         request: Request<'_>,
     ) -> Result<Vec<QueryResult>, Box<SqlError>> {
-        let runner = Runner::new(Server(server), &self.addresses, &mut self.call, connection);
+        let Self { addresses, functions, call } = self;
+        let runner = Runner::new(Server(server), addresses, functions, call, connection);
         runner.run(request.text, request.parameters, request.is_script).await
     }
 

@@ -27,10 +27,6 @@ use crate::visibility::{Claims, Visibility};
 /// *joins* their segments into one. To save round trips, we wait until this many can be joined.
 const JOINED_SEGMENTS: usize = 32;
 
-/// For this many of a call's transactions, we tell their writes from the earlier ones of the same
-/// connection. That costs a round trip each, which a long loop of commits shouldn't pay.
-const EXACT_TRANSACTIONS: u64 = 8;
-
 /// The server gives an id to the transaction and to each open savepoint, up to the last one that
 /// has written, and holds a lock on each id.
 const COUNT_IDS: &str = "
@@ -73,9 +69,8 @@ pub(crate) struct Savepoints {
     /// Whether a statement in the last segment has failed. The server then takes only a rollback.
     has_failed: bool,
     visibility: Visibility,
-    /// The transaction and the connection that have last written, unless `visibility` has counted
-    /// that.
-    uncounted_writer: Option<(u64, u32)>,
+    /// The transaction that has last written, unless `visibility` has counted that.
+    uncounted_writer: Option<u64>,
 }
 
 impl Savepoints {
@@ -114,7 +109,7 @@ impl Savepoints {
         &mut self,
         server: Server<'_>,
         settings: &mut ServerSettings,
-        (transaction, connection): (u64, u32),
+        transaction: u64,
     ) -> Result<()> {
         let point = self.open.get(&transaction).and_then(|open| open.points.last().copied());
         let last = self.segments.last().filter(|last| last.owner == Some(transaction));
@@ -126,10 +121,8 @@ impl Savepoints {
         }
 
         // Otherwise, committed writes could later count as this transaction's.
-        if let Some((writer, its_connection)) = self.uncounted_writer
+        if self.uncounted_writer.is_some_and(|writer| writer != transaction)
             && self.is_isolated(transaction)
-            && writer != transaction
-            && (its_connection != connection || transaction <= EXACT_TRANSACTIONS)
         {
             self.compare(server, transaction, Claims::default()).await?;
         }
@@ -183,14 +176,14 @@ impl Savepoints {
     pub(crate) async fn record(
         &mut self,
         server: Server<'_>,
-        (transaction, connection): (u64, u32),
+        transaction: u64,
         effect: Effect,
     ) -> Result<()> {
         if let Some(last) = self.segments.last_mut() {
             last.effect.add(effect);
         }
         if effect.changes || effect.may_change {
-            self.uncounted_writer = Some((transaction, connection));
+            self.uncounted_writer = Some(transaction);
         }
         if !self.visibility.must_watch(transaction) {
             return Ok(());

@@ -1,6 +1,6 @@
 //! What a driver knows about a connection, and what the session knows about one call.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use pumphouse_contract::ports::SqlError;
 
@@ -41,6 +41,24 @@ pub enum Autocommit {
     Off,
 }
 
+/// The connections that may have taken a value from a sequence.
+#[derive(Default)]
+pub(crate) struct Writers {
+    last: Option<u32>,
+    overtaken: BTreeSet<u32>,
+}
+
+impl Writers {
+    pub(crate) fn add(&mut self, connection: u32) {
+        self.overtaken.extend(self.last.replace(connection).filter(|last| *last != connection));
+    }
+
+    /// Whether another connection has written since this one first did.
+    pub(crate) fn is_overtaken(&self, connection: u32) -> bool {
+        self.overtaken.contains(&connection)
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct CallState {
     /// The open ones, by the id of their connection.
@@ -49,6 +67,7 @@ pub(crate) struct CallState {
     pub(crate) savepoints: Savepoints,
     pub(crate) turns: Turns,
     pub(crate) settings: ServerSettings,
+    pub(crate) writers: Writers,
     /// The isolation level of the call's transaction, once we have asked for it.
     pub(crate) isolation: Option<String>,
     /// Whether a committed transaction has left something that should have ended with it.

@@ -95,6 +95,8 @@ pub(crate) struct Effect {
     pub(crate) holds: bool,
     /// It does something that should end with its transaction, but that the session can't end.
     pub(crate) lingers: bool,
+    /// It asks for the value that its connection has last got from a sequence.
+    pub(crate) reads_last_value: bool,
 }
 
 impl Effect {
@@ -104,6 +106,7 @@ impl Effect {
         self.locks |= other.locks;
         self.holds |= other.holds;
         self.lingers |= other.lingers;
+        self.reads_last_value |= other.reads_last_value;
     }
 
     /// Corrects the effect by the server's answer. A write that has found no rows may still have
@@ -115,7 +118,7 @@ impl Effect {
     }
 }
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SettingChange {
     /// In lowercase. `all` stands for all settings but the role.
     pub(crate) name: String,
@@ -124,7 +127,7 @@ pub(crate) struct SettingChange {
     pub(crate) by: ChangedBy,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ChangedBy {
     Set,
     Reset,
@@ -200,7 +203,7 @@ fn parse_modes(mut words: &[&str]) -> Option<Modes> {
 }
 
 /// The settings that `SET`, `RESET` or `DISCARD` changes.
-fn find_changes(words: &[&str]) -> Vec<SettingChange> {
+pub(crate) fn find_changes(words: &[&str]) -> Vec<SettingChange> {
     let (is_local, rest) = match words {
         ["discard", "all"] => (false, &["all"][..]),
         ["set" | "reset", rest @ ..] if rest.get(1) == Some(&".") => (false, rest),
@@ -247,7 +250,7 @@ fn classify_data(first: Token<'_>, mut tokens: Tokens<'_>, parameters: &[Paramet
         may_change: first.is("execute"),
         locks: first.is("lock"),
         holds: first.is("declare"),
-        lingers: false,
+        ..Effect::default()
     };
 
     let (mut changes, mut previous, mut may_exist) = (Vec::new(), Token::default(), false);
@@ -257,8 +260,9 @@ fn classify_data(first: Token<'_>, mut tokens: Tokens<'_>, parameters: &[Paramet
             effect.lingers |= change.is_none();
             changes.extend(change);
         } else if token.is("(") {
-            let name = previous.name().filter(|name| !HARMLESS_CALLS.contains(&name.as_str()));
+            let name = previous.name().filter(|name| may_have_effect(name));
             effect.may_change |= name.is_some();
+            effect.reads_last_value |= previous.is_any(&["currval", "lastval"]);
             effect.locks |= name.is_some_and(|name| name.contains("advisory_xact"));
         } else if previous.is_any(&["for", "key"]) {
             effect.locks |= token.is_any(&["update", "share"]);
@@ -277,8 +281,16 @@ fn classify_data(first: Token<'_>, mut tokens: Tokens<'_>, parameters: &[Paramet
     Kind::Other(effect, changes)
 }
 
+/// Whether a word before a parenthesis may name a function that changes something.
+pub(crate) fn may_have_effect(name: &str) -> bool {
+    !HARMLESS_CALLS.contains(&name)
+}
+
 /// Reads the arguments of `set_config`. `None` if the name or `is_local` is computed.
-fn parse_set_config(tokens: &mut Tokens<'_>, parameters: &[Parameter]) -> Option<SettingChange> {
+pub(crate) fn parse_set_config(
+    tokens: &mut Tokens<'_>,
+    parameters: &[Parameter],
+) -> Option<SettingChange> {
     let name = constant(&take_argument(tokens)?, parameters)?;
     take_argument(tokens)?;
     let is_local = constant(&take_argument(tokens)?, parameters)?;

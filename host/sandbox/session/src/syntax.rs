@@ -28,6 +28,15 @@ impl Token<'_> {
             None => self.text.starts_with(starts_word).then(|| self.text.to_ascii_lowercase()),
         }
     }
+
+    /// The text between its single quotes or its dollar quotes, if it has those.
+    pub(crate) fn literal(self) -> Option<String> {
+        if let Some(rest) = self.text.strip_prefix('\'') {
+            return Some(rest.strip_suffix('\'')?.replace("''", "'"));
+        }
+        let (tag, rest) = self.text.strip_prefix('$')?.split_once('$')?;
+        Some(rest.strip_suffix(&format!("${tag}$"))?.to_owned())
+    }
 }
 
 /// The tokens of a text, without spaces and comments. A literal or comment that never ends takes

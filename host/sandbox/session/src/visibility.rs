@@ -11,17 +11,20 @@ use crate::errors::Result;
 use crate::server::Server;
 
 /// The counts may include earlier calls, so the locks say which tables this call has used, and
-/// which it has written or locked.
+/// which it has written or locked. A `TRUNCATE` or a change of the schema shows only in its lock.
 const COUNTS: &str = "
     WITH locks AS (
         SELECT relation,
             pg_catalog.bool_or(mode NOT IN ('AccessShareLock', 'RowShareLock')) AS writes,
-            pg_catalog.bool_or(mode NOT IN ('AccessShareLock', 'RowExclusiveLock')) AS locks
+            pg_catalog.bool_or(mode NOT IN ('AccessShareLock', 'RowExclusiveLock')) AS locks,
+            pg_catalog.bool_or(mode = 'AccessExclusiveLock') AS redefines
         FROM pg_catalog.pg_locks WHERE pid = pg_catalog.pg_backend_pid() AND locktype = 'relation'
         GROUP BY relation
     )
     SELECT relid::pg_catalog.text, relname::pg_catalog.text, seq_scan + COALESCE(idx_scan, 0),
-        CASE WHEN relid IN (SELECT relation FROM locks WHERE writes)
+        CASE WHEN relid IN (SELECT relation FROM locks WHERE redefines)
+            THEN -1 - (n_tup_ins + n_tup_upd + n_tup_del)
+            WHEN relid IN (SELECT relation FROM locks WHERE writes)
             THEN NULLIF(n_tup_ins + n_tup_upd + n_tup_del, 0) END,
         CASE WHEN relid IN (SELECT relation FROM locks WHERE locks) THEN true END
     FROM pg_catalog.pg_stat_xact_user_tables WHERE relid = ANY (ARRAY(SELECT relation FROM locks))";

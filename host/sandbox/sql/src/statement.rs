@@ -53,6 +53,9 @@ pub(crate) fn classify(
     match words.next_word().as_str() {
         "select" | "insert" | "update" | "delete" | "merge" | "with" | "values" => Ok(Kind::Data),
         "copy" => refuse(FEATURE_NOT_SUPPORTED, "COPY isn't supported; use INSERT or SELECT"),
+        "listen" => {
+            refuse(FEATURE_NOT_SUPPORTED, "LISTEN isn't supported; a handler gets no notifications")
+        }
         "savepoint" | "release" => Ok(Kind::Control),
         first if mode == TransactionMode::Manual => classify_manual(first, words),
         "rollback" if words.names_savepoint() => Ok(Kind::Control),
@@ -80,9 +83,6 @@ fn classify_manual(first: &str, mut words: Words<'_>) -> Result<Kind, Box<SqlErr
         // outside one, so we refuse them here.
         ("create" | "drop", "database") => {
             refuse(FEATURE_NOT_SUPPORTED, "a handler can't create or drop databases")
-        }
-        ("listen", _) => {
-            refuse(FEATURE_NOT_SUPPORTED, "LISTEN isn't supported; a handler gets no notifications")
         }
         // If a write fails as read-only, the host suspects a failover to a standby, unless the
         // handler has changed its session. `BEGIN READ ONLY` must count as such a change, like

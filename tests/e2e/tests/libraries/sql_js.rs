@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 /// Reuses the host that has run the libraries' jobs, because building another component is slow.
 pub(crate) fn only_complete_calls_count(env: &TestEnv, host: &Host) {
-    for name in ["first", "unfinished", "mixed", "rejected", "last"] {
+    for name in ["first", "unfinished", "released", "mixed", "rejected", "last"] {
         let before = answers(host);
         env.publish("jobs", &json!(name));
         host.wait_until(TIMEOUT, name, || answers(host) > before);
@@ -14,7 +14,12 @@ pub(crate) fn only_complete_calls_count(env: &TestEnv, host: &Host) {
     }
 
     let failed = env.peek("failed");
-    let reasons = ["answered inside a transaction", "BEGIN inside a transaction", "on purpose"];
+    let reasons = [
+        "answered inside a transaction",
+        "released with uncommitted changes",
+        "BEGIN inside a transaction",
+        "on purpose",
+    ];
     assert_eq!(failed.len(), reasons.len(), "{failed:#?}");
     for (message, reason) in failed.iter().zip(reasons) {
         assert!(message["headers"].to_string().contains(reason), "{message:#}");

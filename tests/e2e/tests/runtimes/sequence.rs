@@ -12,7 +12,11 @@ pub(crate) const SCHEMA: &str = "
     CREATE TABLE c (LIKE a INCLUDING ALL);
     CREATE FUNCTION add_to_a(bigint, int) RETURNS text LANGUAGE sql
         AS 'INSERT INTO a VALUES ($1, $2, 1) RETURNING n::text';
-    GRANT ALL ON a, b, c TO PUBLIC";
+    CREATE FUNCTION set_n(int) RETURNS text LANGUAGE sql
+        AS $$ SELECT set_config('app.n', $1::text, true) $$;
+    CREATE FUNCTION log_in(int) RETURNS text LANGUAGE plpgsql AS 'BEGIN RETURN set_n($1); END';
+    CREATE SEQUENCE numbers;
+    GRANT ALL ON a, b, c, numbers TO PUBLIC";
 
 pub(crate) const ROWS: &str = "
     SELECT concat_ws(' ', name, key, n) FROM (
@@ -33,14 +37,14 @@ pub(crate) struct Sequence {
     /// One for each connection. Only Python has drivers without autocommit.
     pub(crate) autocommits: Vec<bool>,
     pub(crate) steps: Vec<Step>,
-    /// Whether each transaction ends, and before another connection runs.
+    /// Whether the host may refuse nothing, as if each transaction ends before another connection runs.
     pub(crate) is_tidy: bool,
 }
 
 impl Sequence {
     pub(crate) fn new(seed: u64, may_lack_autocommit: bool) -> Self {
-        if seed == 0 {
-            return Self::reuse_key_of_failed_transaction();
+        if let Some(rare) = Self::rare(seed) {
+            return rare;
         }
         let random = &mut StdRng::seed_from_u64(seed);
         let count = random.random_range(1..=3);
@@ -80,12 +84,33 @@ impl Sequence {
         Self { seed, autocommits, steps, is_tidy }
     }
 
-    /// Only one in several thousand random sequences does this.
-    fn reuse_key_of_failed_transaction() -> Self {
-        let insert = "INSERT INTO a VALUES (0, 1, 1)";
-        let steps = [(0, "BEGIN"), (0, insert), (0, "RELEASE s"), (1, insert), (0, "ROLLBACK")];
-        let steps = steps.map(|(connection, text)| Step { connection, text: text.to_owned() });
-        Self { seed: 0, autocommits: vec![true; 2], steps: steps.into(), is_tidy: false }
+    /// The first seeds stand for sequences that are too rare or too special for the random ones.
+    fn rare(seed: u64) -> Option<Self> {
+        let insert = |table, key| format!("INSERT INTO {table} VALUES ({seed}, {key}, 1)");
+        let count = |table| format!("SELECT count(*)::text FROM {table} WHERE seed = {seed}");
+        let steps = match seed {
+            // The key of a failed transaction is free again.
+            0 => format!("0 BEGIN|0 {0}|0 RELEASE s|1 {0}|0 ROLLBACK", insert("a", 1)),
+            // A table is readable after many commits.
+            1 => {
+                let commits =
+                    (0..12).map(|key| format!("0 BEGIN|0 {}|0 COMMIT|", insert("a", key)));
+                let commits = String::from_iter(commits);
+                format!("{commits}0 BEGIN|0 {}|1 {}|0 COMMIT", insert("b", 1), count("a"))
+            }
+            2 => {
+                let next = "SELECT (nextval('numbers') * 0)::text";
+                let distance = "SELECT (last_value - currval('numbers'))::text FROM numbers";
+                format!("0 {next}|1 {next}|0 {distance}")
+            }
+            _ => return None,
+        };
+
+        let steps = steps.split('|').map(|step| {
+            let (connection, text) = step.split_once(' ').expect("a connection");
+            Step { connection: connection.parse().expect("a number"), text: text.to_owned() }
+        });
+        Some(Self { seed, autocommits: vec![true; 2], steps: steps.collect(), is_tidy: seed == 1 })
     }
 }
 
@@ -109,7 +134,7 @@ fn choose_statement(random: &mut StdRng, seed: u64, key: i32, own: &str) -> Stri
     let sum = format!("coalesce(sum(n), 0) % 1000 FROM {other} WHERE seed = {seed}");
     let insert = |key: i32| format!("INSERT INTO {table} VALUES ({seed}, {key}, {setting}::int)");
 
-    match random.random_range(0..17) {
+    match random.random_range(0..19) {
         0 => format!("UPDATE {table} SET n = n + 1 WHERE seed = {seed}"),
         1 => format!("DELETE FROM {table} WHERE seed = {seed} AND key % 2 = 0"),
         2 => format!("INSERT INTO {table} SELECT {seed}, {key}, {sum}"),
@@ -124,6 +149,8 @@ fn choose_statement(random: &mut StdRng, seed: u64, key: i32, own: &str) -> Stri
         12 => format!(
             "SELECT count(*)::text FROM (SELECT FROM {table} WHERE seed = {seed} FOR UPDATE) AS it"
         ),
+        13 => format!("SELECT log_in({key})"),
+        14 => format!("DO $$ BEGIN PERFORM set_config('app.n', '{key}', false); END $$"),
         _ => insert(key),
     }
 }

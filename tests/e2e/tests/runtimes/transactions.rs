@@ -25,11 +25,12 @@ const BLOCKED: &str = "error 55P03";
 const REFUSED: &str = "error 0A000";
 
 /// A part of each error with which a call may fail, and whether it may happen to a tidy sequence.
-const ADVICE: [(&str, bool); 8] = [
+const ADVICE: [(&str, bool); 9] = [
     ("would also undo the later work of another connection", false),
     ("which another connection has changed without committing", false),
     ("which another connection has locked", false),
     ("two connections take locks", false),
+    ("the value that another connection has got", false),
     ("answered inside a transaction", false),
     ("the handler left it open", false),
     ("a statement failed, and the handler didn't", true),

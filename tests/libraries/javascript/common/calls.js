@@ -30,6 +30,13 @@ export const callJobs = {
     await sql.query("BEGIN");
   },
 
+  async released() {
+    const client = await pool.connect();
+    publish("published", "released");
+    await client.query("BEGIN; INSERT INTO calls VALUES ('released')");
+    client.release();
+  },
+
   async mixed() {
     await note("mixed");
     const transact = () =>

@@ -29,6 +29,10 @@ def run():
             check(db)
     assert db.closed and db.info.dsn == "user=nobody host=db.example.com dbname=orders"
 
+    # The count below shows that the first row is undone too.
+    with psycopg.connect(URL, autocommit=True) as db, raises(psycopg.errors.UniqueViolation, "already exists"):
+        db.cursor().executemany("INSERT INTO items VALUES (%s)", [[-1], [0]])
+
     assert asyncio.run(ask_asynchronously()) == (1,)
     with POOL.connection() as db:
         assert db.execute("SELECT current_setting('app.name'), count(*) FROM items").fetchone() == ("pool", 9)

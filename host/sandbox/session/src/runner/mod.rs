@@ -7,6 +7,7 @@ use pumphouse_contract::ports::{Parameter, QueryResult};
 
 use crate::addresses::Addresses;
 use crate::errors::{ACTIVE_TRANSACTION, FAILED_TRANSACTION, LIMIT_EXCEEDED, Result, error};
+use crate::functions::Functions;
 use crate::server::Server;
 use crate::settings::{self, Settings};
 use crate::state::{Autocommit, CallState, Connection};
@@ -31,6 +32,7 @@ const NESTED_BEGIN: &str =
 pub(crate) struct Runner<'a> {
     server: Server<'a>,
     addresses: &'a Addresses,
+    functions: &'a mut Functions,
     call: &'a mut CallState,
     connection: &'a mut Connection,
     defaults: Settings,
@@ -42,12 +44,13 @@ impl<'a> Runner<'a> {
     pub(crate) fn new(
         server: Server<'a>,
         addresses: &'a Addresses,
+        functions: &'a mut Functions,
         call: &'a mut CallState,
         connection: &'a mut Connection,
     ) -> Self {
         let transaction = call.transactions.remove(&connection.id);
         let defaults = settings::parse_options(&connection.options);
-        Self { server, addresses, call, connection, defaults, transaction }
+        Self { server, addresses, functions, call, connection, defaults, transaction }
     }
 
     pub(crate) async fn run(
@@ -187,7 +190,11 @@ impl<'a> Runner<'a> {
         };
 
         let result = self.query(transaction, effect, text, parameters).await?;
-        for change in changes.into_iter().filter(|change| settings::is_kept(&change.name)) {
+        let called = self.functions.called_by(self.server, text).await?;
+        transaction.progress.effect.lingers |= called.has_unknown_change;
+
+        let changes = called.changes.into_iter().chain(changes);
+        for change in changes.filter(|change| settings::is_kept(&change.name)) {
             self.record_setting(transaction, change).await?;
         }
         Ok(result)

@@ -12,6 +12,8 @@ use crate::transaction::{Progress, Transaction, Until};
 const LEFTOVERS: &str = "an earlier transaction has used ON COMMIT, or set_config() with a computed \
     name, whose effect lasts until the call ends; name the setting in a parameter, drop the table \
     yourself, or set `grants.database.transactions = \"manual\"`";
+const LAST_VALUE: &str = "currval() or lastval() could return the value that another connection has \
+    got meanwhile; all connections share one session, so use INSERT … RETURNING";
 const LOCKS: &str = "two connections take locks in open transactions, and neither would wait for the \
     other; all connections share one transaction, so commit the first before the second locks";
 
@@ -33,8 +35,7 @@ impl Runner<'_> {
             || self.addresses.has_several_servers()
             || savepoints.has_open_segments();
         if needs_segment {
-            let owner = (transaction.number, self.connection.id);
-            savepoints.enter(self.server, settings, owner).await?;
+            savepoints.enter(self.server, settings, transaction.number).await?;
         } else {
             savepoints.skip_segment();
         }
@@ -54,10 +55,16 @@ impl Runner<'_> {
     ) -> Result<QueryResult> {
         let is_imitated = !self.server.is_manual();
         let is_read_only = is_imitated && transaction.progress.is_read_only;
-        if is_imitated && let Some(problem) = self.find_interference(effect) {
+        if effect.reads_last_value && self.call.writers.is_overtaken(self.connection.id) {
+            return Err(self.call.fail(error(NOT_SUPPORTED, LAST_VALUE)));
+        } else if is_imitated && let Some(problem) = self.find_interference(effect) {
             return Err(self.call.fail(error(NOT_SUPPORTED, problem)));
         } else if effect.changes && !is_read_only {
             self.add_write()?;
+        }
+
+        if effect.changes || effect.may_change {
+            self.call.writers.add(self.connection.id);
         }
 
         // With manual transactions, a connection that must wait for its turn can try again.
@@ -79,8 +86,7 @@ impl Runner<'_> {
             return Ok(result);
         }
 
-        let owner = (transaction.number, self.connection.id);
-        let recorded = self.call.savepoints.record(self.server, owner, effect).await;
+        let recorded = self.call.savepoints.record(self.server, transaction.number, effect).await;
         recorded.map_err(|error| self.call.fail(error))?;
         if effect.may_change
             && self.addresses.has_several_servers()

@@ -41,7 +41,7 @@ async fn no_state_reaches_the_next_call() {
             "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()",
             true,
         ),
-        ("LISTEN news", "SELECT pg_listening_channels()", true),
+        ("DO 'BEGIN LISTEN news; END'", "SELECT pg_listening_channels()", true),
         ("DECLARE c CURSOR WITH HOLD FOR SELECT 1", "FETCH c", true),
         ("SELECT nextval('s')", "SELECT lastval()", true),
         ("PREPARE p AS SELECT 1", prepared, false),

@@ -156,6 +156,7 @@ async fn no_statement_ends_the_transaction() {
         ("BEGIN", "25001"),
         ("START TRANSACTION", "25001"),
         ("COPY pg_class TO STDOUT", "0A000"),
+        ("LISTEN news", "0A000"),
         ("SELECT 1\0; COMMIT", "22021"),
     ] {
         assert_eq!(call.value(statement).await, code, "{statement}");
