@@ -42,18 +42,19 @@ test("the operator finds a tenant that isn't loaded, and a customer sees itself"
   await host.kill();
   await host.start();
 
-  expect(await host.run(["tenants"])).toMatch(/NOTES\nshop-39 .* suspended/);
   await signIn(page, host);
-  await expect(rows(page, URGENT)).toHaveText([/shop-39\s*suspended/]);
   await expect(rows(page, "Subscriptions")).toHaveText([/\*\/events/]);
   await expect(link(page, "*/events")).toHaveCount(0);
 
+  await host.publish("events", noCurrency("shop-37"));
+  await waitFor("its condition", async () => (await host.request("GET", "/v1/tenants/shop-37")).condition, "undeployed");
   await goTo(page, "Tenants");
-  await expect(rows(page, URGENT)).toHaveText([/shop-39/]);
+  await expect(rows(page, URGENT)).toHaveText([/shop-37\s*undeployed/]);
   await expect(rows(page, "All tenants")).toHaveCount(25);
   await expectAccessible(page, "tenants");
   await button(region(page, "All tenants"), "Next").click();
   await expect(rows(page, "All tenants")).toHaveCount(5);
+  await expect(rows(page, "All tenants").last()).toHaveText(/shop-39\s*suspended/);
   await page.getByLabel("Search tenants").fill("P-38");
   await expect(rows(page, "All tenants")).toHaveText([/shop-38/]);
   expect(await host.subscription("events@shop-10"), "the list loads no tenant").toBeUndefined();

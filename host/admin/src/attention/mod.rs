@@ -3,6 +3,7 @@
 mod dead_letters;
 mod item;
 mod subscriptions;
+mod tenants;
 #[cfg(test)]
 mod tests;
 
@@ -13,6 +14,7 @@ use pumphouse_store::dead_letters::Summary;
 
 use self::item::{count, duration, error, warning};
 pub(crate) use self::subscriptions::with_backlog;
+pub(crate) use self::tenants::{StuckTenants, of_blocked_tenants};
 use crate::json::{AttentionItem as Item, Handler, Host, Status};
 use crate::ports::TimelineChart;
 
@@ -52,19 +54,6 @@ pub(crate) fn find(
 
     items.sort_by_key(|item| item.level);
     items
-}
-
-/// One item for the sleeping tenants whose messages are blocked, which the status doesn't list.
-pub(crate) fn of_blocked_tenants(names: &[String]) -> Option<Item> {
-    let subject = match names {
-        [] => return None,
-        [only] => format!("tenant {only}"),
-        [first, ..] => format!("tenant {first}, like others,"),
-    };
-    let detail =
-        "its handler isn't deployed, is paused or doesn't start, or it has reached a monthly limit";
-    let item = warning("tenants", &subject, "has messages that can't be handled");
-    Some(item.detail(detail).command(&["tenants"]))
 }
 
 fn of_installation(status: &Status) -> Vec<Item> {

@@ -14,6 +14,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use crate::access::caller::Caller;
+use crate::attention::StuckTenants;
 use crate::http::response::{ApiError, ApiResult, json_response, page_size};
 use crate::json::{HandlerDetails, HandlerList, Problem, Tenant, TenantList};
 use crate::ports::AdminPorts;
@@ -29,8 +30,8 @@ pub(crate) struct TenantsQuery {
     /// Only the names that contain this text, in any case.
     #[serde(default)]
     search: String,
-    /// Only the tenants that are suspended, or whose messages wait for a deployment, a resume or the
-    /// end of a problem.
+    /// Only the tenants whose messages fail, or wait for a deployment, a resume or the end of a
+    /// problem.
     #[serde(default)]
     attention: bool,
 }
@@ -64,10 +65,12 @@ pub(crate) async fn list_tenants(caller: Caller, query: ParsedQuery<TenantsQuery
     let lowercase = search.to_ascii_lowercase();
     let matches = |name: &str| *name > *after && name.to_ascii_lowercase().contains(&lowercase);
 
+    let stuck = StuckTenants::new(&ports.hosts.reports(false).await);
     let mut in_file = ports.tenants.list();
     in_file.retain(|it| matches(&it.name) && !ports.plans.is_loaded(&it.name));
     let problems = count_problems(&ports.handlers.list());
     let in_file = in_file.into_iter().map(|tenant| describe_tenant(ports, tenant, &problems));
+    let in_file = in_file.map(|tenant| stuck.describe(tenant));
     let limit = page_size(limit);
     let mut all =
         Vec::from_iter(in_file.filter(|it| !attention || needs_attention(it)).take(limit + 1));
@@ -83,15 +86,27 @@ pub(crate) async fn list_tenants(caller: Caller, query: ParsedQuery<TenantsQuery
                 .await?
         }
     };
-    all.extend(signups.into_iter().map(|signup| describe_signup(ports, signup)));
+    let describe = |signup| stuck.describe(describe_signup(ports, signup));
+    all.extend(signups.into_iter().map(describe));
+    if attention {
+        // The store knows only about the tenants that sleep.
+        let names = stuck.names().filter(|name| matches(name)).cloned().collect();
+        let loaded = ports.plans.find_all(names).await?.into_iter().map(describe);
+        all.extend(loaded.filter(|tenant| tenant.condition.is_some()));
+    }
     all.sort_by(|a, b| a.name.cmp(&b.name));
+    all.dedup_by(|a, b| a.name == b.name);
 
     let (tenants, next) = paginate(all.into_iter(), Some(limit), |tenant| &tenant.name);
     Ok(json_response(StatusCode::OK, TenantList { tenants, next }))
 }
 
+/// For a tenant in the file, which is never suspended on purpose.
 fn needs_attention(tenant: &Tenant) -> bool {
-    tenant.problems > 0 || tenant.waits_for.is_some() || tenant.state != SignupState::Active.label()
+    tenant.problems > 0
+        || tenant.waits_for.is_some()
+        || tenant.condition.is_some()
+        || tenant.state != SignupState::Active.label()
 }
 
 /// Returns a tenant
@@ -99,17 +114,19 @@ fn needs_attention(tenant: &Tenant) -> bool {
     responses((status = OK, description = "The tenant", body = Tenant), Problem))]
 pub(crate) async fn get_tenant(caller: Caller, Path(name): Path<String>) -> ApiResult {
     let ports = caller.ports(Role::Read)?;
+    let stuck = StuckTenants::new(&ports.hosts.reports_about(&name, false).await);
+    let respond = |tenant| Ok(json_response(StatusCode::OK, stuck.describe(tenant)));
     if caller.may_see(&name)
         && let Some(signup) = ports.plans.find(&name).await?
     {
-        return Ok(json_response(StatusCode::OK, describe_signup(ports, signup)));
+        return respond(describe_signup(ports, signup));
     }
 
     let (Some(tenant), false) = (ports.tenants.get(&name), ports.plans.is_loaded(&name)) else {
         return Err(ApiError(StatusCode::NOT_FOUND, format!("unknown tenant {name:?}")));
     };
     let problems = count_problems(&ports.handlers.list_of(&name));
-    Ok(json_response(StatusCode::OK, describe_tenant(ports, tenant, &problems)))
+    respond(describe_tenant(ports, tenant, &problems))
 }
 
 /// Lists handlers with their limits, grants and usage
@@ -190,6 +207,7 @@ fn describe_tenant(
     Tenant {
         plan: None,
         state: state.label().to_owned(),
+        condition: None,
         backlog: None,
         is_paused: false,
         handlers: tenant.handlers.len(),

@@ -26,6 +26,9 @@ pub struct Tenant {
     pub plan: Option<String>,
     /// `active`, `suspended` or `erasing`.
     pub state: String,
+    /// Why its messages don't get done: the condition of a subscription, such as `failing` or
+    /// `undeployed`. Null unless a host has loaded the tenant.
+    pub condition: Option<String>,
     /// The messages that wait for a tenant on a plan, including those in progress.
     pub backlog: Option<u64>,
     /// Whether one of the subscriptions of a tenant on a plan is paused.

@@ -24,6 +24,9 @@ pub trait PlanTenants: Send + Sync {
     /// A tenant's row. `None` if it isn't on a plan.
     fn find<'a>(&'a self, name: &'a str) -> StoreResult<'a, Option<Signup>>;
 
+    /// The rows of those of these tenants that are on a plan.
+    fn find_all(&self, names: Vec<String>) -> StoreResult<'_, Vec<Signup>>;
+
     /// One page of rows.
     fn list(&self, query: SignupQuery) -> StoreResult<'_, Vec<Signup>>;
 

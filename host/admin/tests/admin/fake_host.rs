@@ -330,6 +330,10 @@ impl PlanTenants for FakeHost {
         Box::pin(async { Ok(None) })
     }
 
+    fn find_all(&self, _: Vec<String>) -> StoreResult<'_, Vec<Signup>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
     fn list(&self, _: SignupQuery) -> StoreResult<'_, Vec<Signup>> {
         Box::pin(async { Ok(Vec::new()) })
     }

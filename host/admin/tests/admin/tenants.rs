@@ -26,7 +26,7 @@ async fn a_tenant_shows_its_limits_and_usage() {
     let admin = Admin::with_tenants(2).await;
     let expected = json!({
         "name": "t0001", "handlers": 3, "problems": 1,
-        "plan": null, "state": "active", "backlog": null, "is_paused": false,
+        "plan": null, "state": "active", "condition": null, "backlog": null, "is_paused": false,
         "limits": { "messages_rate": "10 a second" },
         "weight": 100, "running": 1, "waiting": 2, "throttled": true, "waits_for": null,
         "usage": usage_json(),

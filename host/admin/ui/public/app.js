@@ -675,12 +675,12 @@ ${"  ".repeat(Math.min(t+=o,16))}`;return e.replace(Kf,o=>o==="{"||o==="["?o+n(1
       rows=${e}
       rowKey=${t=>t.detail}
     />
-  <//>`}var yh=25,Sh=10;function ju({query:e}){let t=e.get("search")??"",[n,o]=j(t);return Xe(()=>o(t),[t]),Xe(()=>{if(n===t)return;let l=setTimeout(()=>location.replace(Z.tenants(n)),Gl);return()=>clearTimeout(l)},[n,t]),c`
+  <//>`}var yh=25,Sh=10,xh=["paused","held","over-limit","undeployed"];function ju({query:e}){let t=e.get("search")??"",[n,o]=j(t);return Xe(()=>o(t),[t]),Xe(()=>{if(n===t)return;let l=setTimeout(()=>location.replace(Z.tenants(n)),Gl);return()=>clearTimeout(l)},[n,t]),c`
     <${it} title="Tenants">
       <${dn} label="Search tenants" value=${n} onInput=${o} />
     <//>
-    <${xh} key=${t} search=${t.trim()} />
-  `}function xh({search:e}){let t=Tr({search:e,attention:!0,limit:Sh}),n=Tr({search:e,limit:yh});return c`
+    <${kh} key=${t} search=${t.trim()} />
+  `}function kh({search:e}){let t=Tr({search:e,attention:!0,limit:Sh}),n=Tr({search:e,limit:yh});return c`
     <${fi} list=${t} />
     <${he} title="All tenants">
       <${Wu} label="All tenants" list=${n} empty=${e?"No tenant matches":"No tenants"} />
@@ -690,16 +690,16 @@ ${"  ".repeat(Math.min(t+=o,16))}`;return e.replace(Kf,o=>o==="{"||o==="["?o+n(1
   <//>`}function Wu({label:e,list:{page:t,pager:n},empty:o,isUrgent:l}){let s=[{title:"Tenant",kind:"main",cell:({name:u})=>c`<a href=${Z.tenant(u)}><${L} value=${u} max=${140} /></a>`},{title:"State",cell:u=>c`<${di} tenant=${u} isUrgent=${l} />`},{title:"Plan",cell:({plan:u})=>u?c`<${L} value=${u} />`:"\u2013"},{title:"Backlog",kind:"number",cell:u=>c`<${gt} value=${u.backlog} />`}];return c`
     <${Ie} result=${t} what="the tenants">${({tenants:u})=>u.length>0?c`<${He} label=${e} columns=${s} rows=${u} rowKey=${d=>d.name} />`:c`<${Le} title=${o} />`}<//>
     <${to} label=${e.toLowerCase()} ...${n} />
-  `}function di({tenant:e,isUrgent:t}){let[n,o]=kh(e,t);return c`<${St} level=${n}>${o}<//>`}function kh({state:e,is_paused:t,problems:n,waits_for:o},l){return e!=="active"?["warning",e]:n>0?["error","has a problem"]:t?["warning","paused"]:o?["warning",`waits for ${o.replace("-"," ")}`]:l?["warning","messages wait"]:["info","active"]}var Cr=5,Th=25,Ch=[{title:"Host",kind:"main",cell:e=>c`<${L} value=${e.name} />`},{title:"State",cell:e=>c`<${Ih} host=${e} />`},{title:"Version",cell:e=>c`<${L} value=${e.version} />`},{title:"Configuration",cell:e=>c`<${rt} digest=${e.configuration_digest} />`},{title:"Problems",kind:"long",cell:e=>c`<${Hh} host=${e} />`}];function Gu({status:e,summary:t}){let{subscriptions:n,workers:o,hosts:l=[]}=e.data,r=ai([]),s=me("status?attention=true",{intervalMs:At}),a=tc(t.data),u=nc(n),d=Qt(e.data),h=Tr(d?{attention:!0,limit:Cr}:null),$=s.data?.attention??[],_=Math.max(1,l.filter(k=>!k.is_silent).length),g=n.filter(k=>!Ao(k.handler)),b=cn(g.map(k=>k.messages_per_second)),C=c`<span class="muted">${Pe(_,"host")} · ${Vl(b)}</span>`;return c`
-    <${Eh}
+  `}function di({tenant:e,isUrgent:t}){let[n,o]=Th(e,t);return c`<${St} level=${n}>${o}<//>`}function Th({state:e,condition:t,is_paused:n,problems:o,waits_for:l},r){return e!=="active"?["warning",e]:o>0?["error","has a problem"]:t?[xh.includes(t)?"warning":"error",t]:n?["warning","paused"]:l?["warning",`waits for ${l.replace("-"," ")}`]:r?["warning","messages wait"]:["info","active"]}var Cr=5,Ch=25,Eh=[{title:"Host",kind:"main",cell:e=>c`<${L} value=${e.name} />`},{title:"State",cell:e=>c`<${Hh} host=${e} />`},{title:"Version",cell:e=>c`<${L} value=${e.version} />`},{title:"Configuration",cell:e=>c`<${rt} digest=${e.configuration_digest} />`},{title:"Problems",kind:"long",cell:e=>c`<${Fh} host=${e} />`}];function Gu({status:e,summary:t}){let{subscriptions:n,workers:o,hosts:l=[]}=e.data,r=ai([]),s=me("status?attention=true",{intervalMs:At}),a=tc(t.data),u=nc(n),d=Qt(e.data),h=Tr(d?{attention:!0,limit:Cr}:null),$=s.data?.attention??[],_=Math.max(1,l.filter(k=>!k.is_silent).length),g=n.filter(k=>!Ao(k.handler)),b=cn(g.map(k=>k.messages_per_second)),C=c`<span class="muted">${Pe(_,"host")} · ${Vl(b)}</span>`;return c`
+    <${Mh}
       total=${$.length}
       level=${$[0]?.level}
       hasUrgentTenants=${h.hasAny}
       sources=${[e,t,s,...d?[h.page]:[]]}
       isCertain=${a.length===0&&u.length===0}
     />
-    ${$.length===0&&a.length>0&&c`<${Ah} names=${a} />`}
-    ${o?.warnings.map(k=>c`<${Ph} text=${k} />`)}
+    ${$.length===0&&a.length>0&&c`<${Ph} names=${a} />`}
+    ${o?.warnings.map(k=>c`<${Lh} text=${k} />`)}
     ${$.length>0&&c`<${pi} items=${Ea($,e.data)} />`}
     <${fi} list=${h} />
     <${he} title="Last hour" tools=${C}>
@@ -708,30 +708,30 @@ ${"  ".repeat(Math.min(t+=o,16))}`;return e.replace(Kf,o=>o==="{"||o==="["?o+n(1
       <//>
     <//>
     <${Vo} subscriptions=${jl(e.data)} />
-    ${u.length>0&&c`<${Oh} warnings=${u} />`}
-    ${l.length>1&&c`<${Rh} hosts=${l} />`}
-  `}function Eh({total:e,level:t,hasUrgentTenants:n,sources:o,isCertain:l}){ql();let r=Mh(e,t,n,o,l);return rl(e>0?`(${F(e)}) Overview`:"Overview"),c`<div class="headline ${r.level}" aria-live="polite">
+    ${u.length>0&&c`<${Rh} warnings=${u} />`}
+    ${l.length>1&&c`<${Ih} hosts=${l} />`}
+  `}function Mh({total:e,level:t,hasUrgentTenants:n,sources:o,isCertain:l}){ql();let r=Ah(e,t,n,o,l);return rl(e>0?`(${F(e)}) Overview`:"Overview"),c`<div class="headline ${r.level}" aria-live="polite">
     <${_n} level=${r.level} />
     <h1 tabindex="-1">${r.text}</h1>
-  </div>`}function Mh(e,t,n,o,l){return e>0?{level:t,text:`${Pe(e,"thing needs","things need")} attention`}:n?{level:"warning",text:"Some tenants need attention"}:o.every(Aa)?{level:"ok",text:l?"Everything is all right":"No known problems"}:{level:"unknown",text:o.some(s=>s.error)?"The current state is unknown":"Checking\u2026"}}function Ah({names:e}){return c`<p class="muted">
+  </div>`}function Ah(e,t,n,o,l){return e>0?{level:t,text:`${Pe(e,"thing needs","things need")} attention`}:n?{level:"warning",text:"Some tenants need attention"}:o.every(Aa)?{level:"ok",text:l?"Everything is all right":"No known problems"}:{level:"unknown",text:o.some(s=>s.error)?"The current state is unknown":"Checking\u2026"}}function Ph({names:e}){return c`<p class="muted">
     <${L} value=${e.join(", ")} max=${140} /> didn't report a number of dead letters.
     ${" "}<a href=${Z.groups()}>A scan finds any that the host doesn't know.</a>
-  </p>`}function Ph({text:e}){return c`<p><${L} value=${yt(e)} max=${300} />.</p>`}function pi({items:e}){let[t,n]=j(Cr),o=e.length-t;return c`<section class="card" aria-label="Needs attention">
+  </p>`}function Lh({text:e}){return c`<p><${L} value=${yt(e)} max=${300} />.</p>`}function pi({items:e}){let[t,n]=j(Cr),o=e.length-t;return c`<section class="card" aria-label="Needs attention">
     <ul class="rows">
-      ${e.slice(0,t).map(l=>c`<${Dh} key=${Lh(l)} item=${l} />`)}
+      ${e.slice(0,t).map(l=>c`<${Nh} key=${Dh(l)} item=${l} />`)}
     </ul>
     ${o>0&&c`<div class="pager">
         <span class="grow muted">and ${F(o)} more</span>
-        <${X} kind="small" onClick=${()=>n(t+Th)}>Show more<//>
+        <${X} kind="small" onClick=${()=>n(t+Ch)}>Show more<//>
       </div>`}
-  </section>`}function Lh({kind:e,subject:t}){return`${e} ${t}`}function Dh({item:e}){let{level:t,subject:n,text:o,detail:l}=e;return c`<li>
+  </section>`}function Dh({kind:e,subject:t}){return`${e} ${t}`}function Nh({item:e}){let{level:t,subject:n,text:o,detail:l}=e;return c`<li>
     <${_n} level=${t} />
     <p class="grow">
       <strong><${L} value=${n} max=${140} /></strong> ${o}
       ${l&&c`: <span class="muted"><${L} value=${l} max=${300} /></span>`}
     </p>
-    <${Nh} item=${e} />
-  </li>`}function Nh({item:{kind:e,subscription:t,handler:n,group:o,command:l}}){let r=(s,a)=>c`<a class="button small" href=${s}>${a}</a>`;return e==="paused"?c`<${ci} subscription=${{name:t,condition:e}} />`:e==="dead-letters"?r(o?Z.list({group:o}):Z.groups({handler:n}),"Show dead letters"):l.length>0?c`<${st} text=${Fa(l)} />`:n&&!Ao(n)?r(Z.handler(n),"Show handler"):c`<${st} text=${zt("status",{subscription:t})} />`}function Oh({warnings:e}){let{rows:t,pager:n}=xt(e,"warnings"),o=l=>c`<li key=${l}>
+    <${Oh} item=${e} />
+  </li>`}function Oh({item:{kind:e,subscription:t,handler:n,group:o,command:l}}){let r=(s,a)=>c`<a class="button small" href=${s}>${a}</a>`;return e==="paused"?c`<${ci} subscription=${{name:t,condition:e}} />`:e==="dead-letters"?r(o?Z.list({group:o}):Z.groups({handler:n}),"Show dead letters"):l.length>0?c`<${st} text=${Fa(l)} />`:n&&!Ao(n)?r(Z.handler(n),"Show handler"):c`<${st} text=${zt("status",{subscription:t})} />`}function Rh({warnings:e}){let{rows:t,pager:n}=xt(e,"warnings"),o=l=>c`<li key=${l}>
       <${_n} level="warning" />
       <p class="grow"><${L} value=${l} max=${1e3} /></p>
     </li>`;return c`<${he} title="Warnings about queues">
@@ -739,11 +739,11 @@ ${"  ".repeat(Math.min(t+=o,16))}`;return e.replace(Kf,o=>o==="{"||o==="["?o+n(1
       ${t.map(o)}
     </ul>
     ${n}
-  <//>`}function Rh({hosts:e}){let{rows:t,pager:n}=xt(e,"hosts");return c`<${he} title="Hosts">
-    <${He} label="Hosts" columns=${Ch} rows=${t} rowKey=${l=>e.indexOf(l)} />
+  <//>`}function Ih({hosts:e}){let{rows:t,pager:n}=xt(e,"hosts");return c`<${he} title="Hosts">
+    <${He} label="Hosts" columns=${Eh} rows=${t} rowKey=${l=>e.indexOf(l)} />
     ${n}
-  <//>`}function Ih({host:e}){return e.is_silent?c`<${St} level="error">silent for ${Qn(e.last_seen_seconds)}<//>`:c`<${St} level="ok">running<//>
-    ${e.is_this_host&&c` <span class="muted">this host</span>`}`}function Hh({host:{problems:e}}){if(e.length===0)return c`<span class="muted">none</span>`;let t=({text:o})=>c`<p><${L} value=${o} max=${300} /></p>`,n=e.length-Cr;return c`
+  <//>`}function Hh({host:e}){return e.is_silent?c`<${St} level="error">silent for ${Qn(e.last_seen_seconds)}<//>`:c`<${St} level="ok">running<//>
+    ${e.is_this_host&&c` <span class="muted">this host</span>`}`}function Fh({host:{problems:e}}){if(e.length===0)return c`<span class="muted">none</span>`;let t=({text:o})=>c`<p><${L} value=${o} max=${300} /></p>`,n=e.length-Cr;return c`
     ${e.slice(0,Cr).map(t)}
     ${n>0&&c`<p class="muted">and ${F(n)} more</p>`}
   `}var qu="The host doesn't accept this token.";function Yu({reason:e}){let[t,n]=j({}),o=t.problem??e;async function l(r){r.preventDefault();let s=r.target.elements.token.value.trim();if(!/^[ -~]+$/.test(s))return n({problem:qu});n({isBusy:!0});try{await Ut("GET","v1/caller",{token:s}),Fl(s)}catch(a){n({problem:a.status===401?qu:a.message})}}return c`<${Ku} title="Sign in">
@@ -773,34 +773,34 @@ ${"  ".repeat(Math.min(t+=o,16))}`;return e.replace(Kf,o=>o==="{"||o==="["?o+n(1
       title=${r?"Unknown tenant":e}
       heading=${c`<${L} value=${e} max=${140} />`}
       parents=${[["Tenants",Z.tenants()]]}
-      subtitle=${n.data&&!r&&c`<${Fh} tenant=${n.data} />`}
+      subtitle=${n.data&&!r&&c`<${Bh} tenant=${n.data} />`}
     />
     ${r?c`<div class="card">
             <${Le} title="Unknown tenant">
               This host doesn't have it, or your token can't see it.
             <//>
           </div>`:c`<${Ie} result=${l} what="the tenant">
-            ${s=>c`<${Bh} ...${s} />`}
+            ${s=>c`<${Uh} ...${s} />`}
           <//>`}
-  `}function Fh({tenant:e}){let{plan:t,backlog:n}=e;return c`
+  `}function Bh({tenant:e}){let{plan:t,backlog:n}=e;return c`
     <${di} tenant=${e} />
     ${t&&c` Plan <${L} value=${t} /> · ${Pe(n,"message")} in its backlog`}
-  `}function Bh({attention:e,subscriptions:t,handlers:n}){let{rows:o,pager:l}=xt(n,"handlers");return c`
+  `}function Uh({attention:e,subscriptions:t,handlers:n}){let{rows:o,pager:l}=xt(n,"handlers");return c`
     ${e.length>0&&c`<${pi} items=${e} />`}
     <${Vo} subscriptions=${t} />
     ${o.length>0&&c`<${he} title="Handlers"><${Ms} rows=${o} />${l}<//>`}
-  `}var Uh="This link has expired or was already used. Run the command again.";function Vh(){let{token:e,reason:t}=_a();return zh()?c`<${mi} />`:e?c`<${jh} key=${e} />`:c`<${Yu} reason=${t} />`}function zh(){let[e,t]=j(hs);return ot(()=>{addEventListener("hashchange",()=>{let n=hs();n!==null&&t(n)})},[]),ot(()=>{if(e===null)return;let n=o=>o.status===401?Uh:`Can't sign in: ${o.message}`;Ut("POST","v1/sign-in",{body:{code:e},token:null}).then(({token:o})=>Fl(o),o=>{tl()||Yn(n(o))}).finally(()=>t(null))},[e]),e!==null}function jh(){let e=me("v1/caller",{intervalMs:null}),t=me("status"),n=me("v1/dead-letters/summary",{intervalMs:At}),o=Pa(),l=!!(e.data&&t.data);return Wh(o.path),l?c`<${el.Provider} value=${e.data}>
-    <${Gh}
+  `}var Vh="This link has expired or was already used. Run the command again.";function zh(){let{token:e,reason:t}=_a();return jh()?c`<${mi} />`:e?c`<${Wh} key=${e} />`:c`<${Yu} reason=${t} />`}function jh(){let[e,t]=j(hs);return ot(()=>{addEventListener("hashchange",()=>{let n=hs();n!==null&&t(n)})},[]),ot(()=>{if(e===null)return;let n=o=>o.status===401?Vh:`Can't sign in: ${o.message}`;Ut("POST","v1/sign-in",{body:{code:e},token:null}).then(({token:o})=>Fl(o),o=>{tl()||Yn(n(o))}).finally(()=>t(null))},[e]),e!==null}function Wh(){let e=me("v1/caller",{intervalMs:null}),t=me("status"),n=me("v1/dead-letters/summary",{intervalMs:At}),o=Pa(),l=!!(e.data&&t.data);return Gh(o.path),l?c`<${el.Provider} value=${e.data}>
+    <${qh}
       caller=${e.data}
       section=${o.segments[0]}
       total=${n.data?.total}
       hasTenants=${Qt(t.data)}
     />
     <main class=${t.error?"stale":""}>
-      ${t.error&&c`<${qh} status=${t} />`}
-      <${Yh} key=${o.path} route=${o} status=${t} summary=${n} />
+      ${t.error&&c`<${Yh} status=${t} />`}
+      <${Kh} key=${o.path} route=${o} status=${t} summary=${n} />
     </main>
-  <//>`:c`<${mi} error=${e.error??t.error} />`}function Wh(e){let t=ht(e);Xe(()=>{t.current!==e&&(t.current=e,scrollTo(0,0),Kn())},[e])}function Gh({caller:e,section:t,total:n,hasTenants:o}){let l=s=>t===s?"page":void 0,r=s=>{s.preventDefault(),Kn()};return c`<header>
+  <//>`:c`<${mi} error=${e.error??t.error} />`}function Gh(e){let t=ht(e);Xe(()=>{t.current!==e&&(t.current=e,scrollTo(0,0),Kn())},[e])}function qh({caller:e,section:t,total:n,hasTenants:o}){let l=s=>t===s?"page":void 0,r=s=>{s.preventDefault(),Kn()};return c`<header>
     <a class="skip button" href=${location.hash||Z.overview} onClick=${r}>
       Skip to content
     </a>
@@ -815,16 +815,16 @@ ${"  ".repeat(Math.min(t+=o,16))}`;return e.replace(Kf,o=>o==="{"||o==="["?o+n(1
     </nav>
     <span class="caller"><${L} value=${e.name} />${e.tenant&&` \xB7 ${e.role}`}</span>
     <${X} kind="quiet small" onClick=${()=>Yn()}>Sign out<//>
-  </header>`}function qh({status:{error:e,updatedAt:t}}){ql();let n=Qn((Date.now()-t)/1e3);return c`<div class="banner">
+  </header>`}function Yh({status:{error:e,updatedAt:t}}){ql();let n=Qn((Date.now()-t)/1e3);return c`<div class="banner">
     <${ye} level="warning">
       <span role="alert">
         <strong>Connection lost:</strong> <${L} value=${e.message} />.
       </span>
       ${` The data is ${n} old. The page keeps trying.`}
     <//>
-  </div>`}function Yh({route:e,status:t,summary:n}){let[o]=ma(s=>console.error(s)),[l,...r]=e.segments;return o?c`<${it} title="This view has failed" />
+  </div>`}function Kh({route:e,status:t,summary:n}){let[o]=ma(s=>console.error(s)),[l,...r]=e.segments;return o?c`<${it} title="This view has failed" />
       <${Ve}
         error=${o}
         title="Reload the page, or use the commands. The error was"
       />`:l?l==="dead-letters"&&r.length<=1?c`<${ec} page=${r[0]} query=${e.query} status=${t.data} />`:l==="handlers"&&r.length===0?c`<${sc} status=${t.data} />`:l==="handlers"?c`<${zu} name=${r.join("/")} status=${t.data} />`:l==="tenants"&&r.length===0?c`<${ju} query=${e.query} />`:l==="tenants"&&r.length===1?c`<${Ju} name=${r[0]} />`:c`<${it} title="Page not found" />
-    <p><a href=${Z.overview}>Go to the overview</a></p>`:c`<${Gu} status=${t} summary=${n} />`}va();oa(c`<${Vh} />`,document.getElementById("app"));
+    <p><a href=${Z.overview}>Go to the overview</a></p>`:c`<${Gu} status=${t} summary=${n} />`}va();oa(c`<${zh} />`,document.getElementById("app"));

@@ -12,6 +12,8 @@ import { Pager, Table } from "../parts/table.js";
 
 const PAGE_SIZE = 25;
 const ATTENTION_PAGE_SIZE = 10;
+/** The conditions in which a subscription is healthy. */
+const DELIBERATE = ["paused", "held", "over-limit", "undeployed"];
 
 export function Tenants({ query }) {
   const search = query.get("search") ?? "";
@@ -100,11 +102,12 @@ export function TenantState({ tenant, isUrgent }) {
   return html`<${Badge} level=${level}>${text}<//>`;
 }
 
-function describeState({ state, is_paused, problems, waits_for }, isUrgent) {
+function describeState({ state, condition, is_paused, problems, waits_for }, isUrgent) {
   if (state !== "active") return ["warning", state];
   if (problems > 0) return ["error", "has a problem"];
+  if (condition) return [DELIBERATE.includes(condition) ? "warning" : "error", condition];
   if (is_paused) return ["warning", "paused"];
   if (waits_for) return ["warning", `waits for ${waits_for.replace("-", " ")}`];
-  // The list doesn't say whether the messages wait for a deployment or for the end of a problem.
+  // The host doesn't know why the messages of an unloaded tenant wait.
   return isUrgent ? ["warning", "messages wait"] : ["info", "active"];
 }

@@ -157,9 +157,8 @@ fn tenant_row(tenant: &Tenant) -> Vec<String> {
     if !matches!(&*tenant.state, "active" | "") {
         notes.push(escape(&tenant.state).to_string());
     }
-    if tenant.is_paused {
-        notes.push("paused".to_owned());
-    }
+    let paused = tenant.is_paused.then_some("paused");
+    notes.extend(tenant.condition.as_deref().or(paused).map(|it| escape(it).to_string()));
     if let Some(backlog @ 1..) = tenant.backlog {
         notes.push(format!("{backlog} in its backlog"));
     }

@@ -240,6 +240,13 @@ impl PlanTenants for SignupApi {
         Box::pin(self.plans.find(name))
     }
 
+    fn find_all(&self, names: Vec<String>) -> StoreResult<'_, Vec<Signup>> {
+        if self.services().registry.active().config.plans.is_empty() {
+            return Box::pin(async { Ok(Vec::new()) });
+        }
+        self.services().store.signups.get(names)
+    }
+
     fn list(&self, query: SignupQuery) -> StoreResult<'_, Vec<Signup>> {
         if self.services().registry.active().config.plans.is_empty() {
             return Box::pin(async { Ok(Vec::new()) });

@@ -103,8 +103,8 @@ pub struct SignupQuery {
     pub after: String,
     /// Only the names that contain this text, in any case of ASCII letters.
     pub search: String,
-    /// Only the tenants that aren't active, or that have messages in a blocked queue. See
-    /// [`Release::open_queues`].
+    /// Only the tenants that are being erased, and the active ones with messages in a blocked queue.
+    /// See [`Release::open_queues`].
     pub needs_attention: bool,
     /// The most tenants to return.
     pub limit: usize,

@@ -35,7 +35,8 @@ const SELECT: &str = "
 const SELECT_PAGE: &str = "
     SELECT name, id, plan, state, reset_id, revision, pauses::text, backlog FROM pumphouse.signups
     WHERE name > $1 AND ($2 = '' OR strpos(lower(name), $2) > 0) AND (
-        NOT $3 OR state != 'active' OR (backlog > 0 AND pumphouse.has_other_queues(id, open_queues))
+        NOT $3 OR state = 'erasing'
+        OR (state = 'active' AND backlog > 0 AND pumphouse.has_other_queues(id, open_queues))
     )
     ORDER BY name LIMIT $4";
 

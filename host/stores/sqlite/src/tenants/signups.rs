@@ -32,7 +32,8 @@ const IMPORT: &str = "
 const SELECT_PAGE: &str = "
     SELECT * FROM signups
     WHERE name > ?1 AND instr(lower(name), ?2) > 0 AND (
-        NOT ?3 OR state != 'active' OR (backlog > 0 AND open_queues IS NOT NULL AND EXISTS (
+        NOT ?3 OR state = 'erasing'
+        OR (state = 'active' AND backlog > 0 AND open_queues IS NOT NULL AND EXISTS (
             SELECT 1 FROM backlog_messages
             WHERE tenant_id = signups.id AND queue NOT IN (SELECT value FROM json_each(open_queues))
         ))

@@ -15,6 +15,7 @@ pumphouse_e2e::tests! {
     m_5_a_tenant_publishes_only_in_its_own_name,
     a_later_tenant_gets_nothing_of_an_erased_one,
     a_suspended_tenant_has_no_calls_and_no_tokens_until_it_is_restored,
+    the_list_begins_with_the_tenants_whose_messages_are_not_done,
     the_operator_reaches_the_dead_letters_of_a_sleeping_tenant,
     a_monthly_limit_holds_until_the_tenant_gets_a_larger_plan,
     the_pause_of_a_shared_subscription_stops_all_tenants_until_it_is_resumed,
@@ -284,7 +285,7 @@ fn a_suspended_tenant_has_no_calls_and_no_tokens_until_it_is_restored() {
     let waiting = send(&env, "bob", &done());
     host.wait_until_done(TIMEOUT, &[send(&env, "ann", &done())]);
     assert!(as_tenant(&env, &token, &["status"]).stderr.contains("bob is suspended"));
-    let table = tenants(&env, &[]).ok().stdout;
+    let table = tenants(&env, &["--search", "bob"]).ok().stdout;
     let first = table.lines().nth(1).unwrap();
     assert!(first.starts_with("bob") && first.ends_with("suspended, 1 in its backlog"), "{table}");
     assert!(!tenants(&env, &["--search", "AN"]).ok().stdout.contains("bob"));
@@ -292,6 +293,31 @@ fn a_suspended_tenant_has_no_calls_and_no_tokens_until_it_is_restored() {
     let _ = tenants(&env, &["restore", "bob"]).ok();
     let _ = as_tenant(&env, &token, &["status"]).ok();
     host.wait_until_done(TIMEOUT, &[waiting]);
+}
+
+fn the_list_begins_with_the_tenants_whose_messages_are_not_done() {
+    let env = TestEnv::new(&config("", ""));
+    let host = env.start();
+    for name in ["ann", "bob", "cy", "eve"] {
+        add(&env, name, "fixed");
+    }
+    add(&env, "di", "free");
+    let _ = tenants(&env, &["suspend", "bob"]).ok();
+    let _ = env.command("pause", &["events@eve"]).ok();
+    for name in ["ann", "bob", "di", "eve"] {
+        send(&env, name, &done());
+    }
+    env.publish_all("events", &["--header", "customer=cy"], &vec![json!({ "do": "defer" }); 20]);
+
+    let expected = json!([["cy", "failing"], ["di", "undeployed"], ["eve", "paused"]]);
+    host.wait_until(TIMEOUT, "the conditions", || {
+        let list = read(&env, "/v1/tenants?attention=true");
+        let rows = list["tenants"].as_array().unwrap().iter();
+        rows.map(|it| json!([it["name"], it["condition"]])).collect::<Value>() == expected
+    });
+    let table = tenants(&env, &[]).ok().stdout;
+    let first = table.lines().nth(1).unwrap();
+    assert!(first.starts_with("cy") && first.contains("failing, 20 in its backlog"), "{table}");
 }
 
 fn the_operator_reaches_the_dead_letters_of_a_sleeping_tenant() {

@@ -89,7 +89,8 @@ async fn a_list_is_paged_and_filtered(hosts: Hosts) {
     for name in ["b", "a_z", "a-z", "C", "aXz"] {
         sign_up(a, name).await;
     }
-    change(a, "b", State(Suspended)).await;
+    change(a, "b", State(Erasing)).await;
+    change(a, "a-z", State(Suspended)).await;
     push(a, "C", &["1"]).await;
     lease(a, 1).await;
     a.signups.release(1, blocked(&get(a, "C").await)).await.unwrap();
