@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::thread::{self, sleep};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_e2e::script::{done, done_after};
@@ -211,7 +211,8 @@ fn probe(env: &TestEnv, host: &Host, tenant: usize, key: usize) -> Result<f64> {
     loop {
         sleep(POLL_INTERVAL);
         if let Some(line) = host.log.lines().into_iter().find(is_done) {
-            return Ok(SystemTime::from(line.at()).duration_since(sent_at)?.as_secs_f64() * 1e3);
+            let done_at = UNIX_EPOCH + line.at().as_duration().unsigned_abs();
+            return Ok(done_at.duration_since(sent_at)?.as_secs_f64() * 1e3);
         }
         ensure!(sent_at.elapsed()? < TIMEOUT, "the quiet tenant's message wasn't handled");
     }
