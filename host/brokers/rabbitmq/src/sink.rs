@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use pumphouse_broker_common::{Provision, ProvisionError};
+use pumphouse_broker_common::{ErrorKind, Provision, ProvisionError};
 use pumphouse_contract::ports::{BoxFuture, Depth, HeaderTypes, PublishError, Sink};
 use pumphouse_contract::{Outgoing, TextError, text_error};
 use tokio::sync::OnceCell;
@@ -79,6 +79,9 @@ impl Sink for RabbitmqSink {
             let payload = wire::encode(&message, &id, self.publisher.client.clock.wall());
             match self.publisher.publish(payload).await {
                 Ok(()) => Ok(id),
+                Err(error) if error.kind == ErrorKind::Throttled => {
+                    Err(PublishError::Full(self.name.clone(), error.text))
+                }
                 Err(error) => {
                     Err(error.into_publish_error(&self.name, message.rejection.is_some()))
                 }

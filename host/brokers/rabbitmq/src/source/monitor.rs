@@ -48,6 +48,8 @@ pub(super) struct Constraints {
     /// from deleting a message when it returns, which we can't foresee without the time of its
     /// arrival.
     pub(super) copies_retries: bool,
+    /// The same, for a message whose sender has set an expiration.
+    pub(super) copies_expiring_retries: bool,
     /// Whether a paused consumer must disconnect. With `x-single-active-consumer`, RabbitMQ
     /// delivers to no other consumer while the active one is connected.
     pub(super) leaves_on_pause: bool,
@@ -61,9 +63,10 @@ impl Constraints {
         let queue = known.unwrap_or(&assumed);
         // RabbitMQ would delete such a queue if our consumer disconnected.
         let needs_consumer = matches!(queue.lifetime, Lifetime::AutoDelete | Lifetime::Expiring);
-        let deletes_expired = queue.ttl.is_some()
-            && queue.dead_letter_route.is_none()
-            && spec.purpose != Purpose::DeadLetters;
+        let for_count = queue.kind == Kind::Classic && spec.republish;
+        let for_expiry = queue.dead_letter_route.is_none()
+            && spec.purpose != Purpose::DeadLetters
+            && !queue.drops_oldest;
         let problem = known.and_then(|queue| limit::check_queue(queue, spec).err());
         Self {
             knows_settings: known.is_some(),
@@ -72,8 +75,8 @@ impl Constraints {
             drops_at_limit: queue.kind == Kind::Quorum && limit::moves_to(queue, spec).is_none(),
             max_delay: queue.consumer_timeout.map_or(MAX_DELAY, |it| MAX_DELAY.min(it / 2)),
             republishes: known.is_some_and(|queue| limit::republishes(queue, spec)),
-            copies_retries: (queue.kind == Kind::Classic && spec.republish)
-                || (deletes_expired && !queue.drops_oldest),
+            copies_retries: for_count || (for_expiry && queue.ttl.is_some()),
+            copies_expiring_retries: for_count || for_expiry,
             leaves_on_pause: queue.has_single_consumer && !needs_consumer,
             refusal: problem.map(|problem| Error::new(ErrorKind::Refused, problem.to_string())),
         }

@@ -29,6 +29,8 @@ pub(crate) struct Decoded {
     pub(crate) due: Option<Timestamp>,
     /// Whether the message has the annotation for `due`, even if we ignore it as forged.
     pub(crate) has_due: bool,
+    /// Whether its sender has given it a time to live.
+    pub(crate) expires: bool,
 }
 
 /// The counts of a message's earlier deliveries, from its header section and its annotations.
@@ -78,7 +80,15 @@ pub(crate) fn decode(payload: &Bytes, purpose: Purpose) -> Decoded {
     }
     let counters = counters(&sections);
     let has_due = !sections.annotations.get(DUE_ANNOTATION).is_null();
-    Decoded { message, error, counters, due: due(&sections, counters), has_due }
+    let [_, _, ttl] = sections.header.fields();
+    Decoded {
+        message,
+        error,
+        counters,
+        due: due(&sections, counters),
+        has_due,
+        expires: !ttl.is_null(),
+    }
 }
 
 /// Reads the due time from our annotation. A host writes that annotation in only two cases: when it

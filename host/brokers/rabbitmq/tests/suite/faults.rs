@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use pumphouse_contract::Count;
-use pumphouse_contract::ports::{Action, ReceiveError, SettleFailure};
+use pumphouse_contract::ports::{Action, PublishError, ReceiveError, SettleFailure};
 use pumphouse_test_support::{
     ack, body, count, eventually, eventually_some, outgoing, release, request, settle,
     within_a_minute,
@@ -125,7 +125,8 @@ async fn a_message_that_cannot_be_republished_is_retried_from_memory() {
     let delivery = next(&*source).await;
 
     host.send(&["filler"]).await;
-    assert_says(&sink.publish(outgoing("more")).await.unwrap_err(), "at its limit");
+    let error = sink.publish(outgoing("more")).await.unwrap_err();
+    assert!(matches!(&error, PublishError::Full(_, it) if it.contains("at its limit")), "{error}");
     release(&*source, &delivery, Duration::ZERO).await;
     eventually("the copy is refused", || source.buffered() == 1).await;
     let again = next(&*source).await;

@@ -68,19 +68,26 @@ async fn c_12_only_a_rejection_goes_to_the_dead_letter_exchange() {
 #[tokio::test]
 async fn s_8_a_retry_outlasts_the_time_to_live_and_is_counted() {
     let server = server().await;
-    for kind in ["quorum", "classic"] {
+    // Without the queue's time to live, the sender sets one.
+    for (kind, has_ttl) in
+        [("quorum", true), ("classic", true), ("quorum", false), ("classic", false)]
+    {
         let mut setup =
             Setup::new(&server, &format!("source.rabbitmq.kind = '{kind}'\nmax_deliveries = 3"));
         setup.stated_limit = (kind == "quorum").then_some(20);
-        let arguments = json!({ "x-queue-type": kind, "x-message-ttl": 5_000 });
+        let (arguments, properties) = match has_ttl {
+            true => (json!({ "x-queue-type": kind, "x-message-ttl": 5_000 }), "None"),
+            false => (json!({ "x-queue-type": kind }), "pika.BasicProperties(expiration='5000')"),
+        };
         server.create_queue(&setup.queue, &arguments).await.unwrap();
         let source = setup.connect().await.source().await;
 
         // This sender sets neither a timestamp nor an id.
-        server.pika(&format!("channel.basic_publish('', '{}', 'a')", setup.queue)).await.unwrap();
+        let publish = format!("channel.basic_publish('', '{}', 'a', {properties})", setup.queue);
+        server.pika(&publish).await.unwrap();
         release(&*source, &next(&*source).await, Duration::from_secs(6)).await;
         let retry = next(&*source).await;
-        assert_eq!((body(&retry), count(&retry).0), ("a", 1), "{kind}");
+        assert_eq!((body(&retry), count(&retry).0), ("a", 1), "{kind} {has_ttl}");
     }
 }
 

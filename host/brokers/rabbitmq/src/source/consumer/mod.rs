@@ -180,10 +180,12 @@ impl Consumer {
         lease: Lease,
         constraints: &Constraints,
     ) -> Option<Delivery> {
-        let Constraints { knows_settings, kind, limit, copies_retries, .. } = *constraints;
+        let Constraints { knows_settings, kind, limit, .. } = *constraints;
         let Transfer { id, payload, is_local } = transfer;
-        let Decoded { mut message, error, counters, due, has_due } =
+        let Decoded { mut message, error, counters, due, has_due, expires } =
             wire::decode(&payload, self.shared.spec.purpose);
+        let copies_retries =
+            if expires { constraints.copies_expiring_retries } else { constraints.copies_retries };
         let new_id = message.id.is_empty().then(|| self.make_id(&payload, kind));
         if let Some(new_id) = &new_id {
             self.warn_about_missing_id();
