@@ -47,7 +47,11 @@ test("the operator finds a tenant that isn't loaded, and a customer sees itself"
   await expect(link(page, "*/events")).toHaveCount(0);
 
   await host.publish("events", noCurrency("shop-37"));
-  await waitFor("its condition", async () => (await host.request("GET", "/v1/tenants/shop-37")).condition, "undeployed");
+  await waitFor(
+    "its condition",
+    async () => (await host.request("GET", "/v1/tenants/shop-37")).condition,
+    "undeployed",
+  );
   await goTo(page, "Tenants");
   await expect(rows(page, URGENT)).toHaveText([/shop-37\s*undeployed/]);
   await expect(rows(page, "All tenants")).toHaveCount(25);
