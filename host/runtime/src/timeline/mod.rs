@@ -77,7 +77,7 @@ impl HostTimeline {
         // Unlock the recorder before reading the registry. A reload locks the registry first and
         // then the recorder, so holding both here could deadlock.
         let is_over = self.recorder.lock().is_minute_over();
-        let subscriptions = registry.with_retired_of(tenant.filter(|_| !is_over));
+        let subscriptions = registry.with_retired_of(if is_over { None } else { tenant });
         subscriptions.iter().for_each(|subscription| self.collect(subscription));
 
         if is_over {
