@@ -65,14 +65,16 @@ async fn moves(fixture: Fixture) -> Result<Verdict> {
     // The first message has a count at the source, and the others must wait for its second call.
     send_to(&queues, "ann", "a0", steps([defer_ms(300), ack()])).await?;
     queues.receive_and_release(Role::Source, 1).await?;
-    for tag in ["a1", "a2"] {
-        send_to(&queues, "ann", tag, ack()).await?;
-    }
 
     let plan = plan();
     let store = plan.faults.clone();
     store.is_down.store(true, SeqCst);
     let host = start_host(&queues, plan).await?;
+    // Google's emulator would give a new stream the later messages while the first is still leased.
+    wait_until("the first write", || store.refused.load(SeqCst) >= 1).await?;
+    for tag in ["a1", "a2"] {
+        send_to(&queues, "ann", tag, ack()).await?;
+    }
     wait_until("the host repeats a write", || store.refused.load(SeqCst) >= 2).await?;
     let is_acknowledged = host.source.settled().iter().any(|it| it.action == Action::Remove);
     ensure!(!is_acknowledged, "a message was acknowledged before the store had it");
