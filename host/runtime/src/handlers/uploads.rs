@@ -119,6 +119,17 @@ impl UploadFollower {
         self.wanted().is_some_and(|wanted| wanted.active.is_none())
     }
 
+    /// The number of the latest entry that this host knows, if that names a version.
+    pub(crate) fn wanted_change(&self) -> Option<u64> {
+        self.wanted().filter(|it| it.active.is_some()).map(|it| it.desired.number)
+    }
+
+    /// Whether this host has neither applied the latest entry that it knows, nor given up on it.
+    pub(crate) fn is_behind(&self) -> bool {
+        let ended = [&self.finished, &self.failed].map(|it| it.load(Ordering::Relaxed));
+        self.wanted_change().is_some_and(|number| !ended.contains(&number))
+    }
+
     /// How long ago this host read the history's entry with this number. Zero unless that entry is
     /// the latest one that this host knows.
     pub(crate) fn known_for(&self, number: u64) -> Duration {

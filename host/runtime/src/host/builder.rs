@@ -35,8 +35,9 @@ use crate::subscriptions::factory::{Customize, PumpFactory};
 use crate::subscriptions::membership::Membership;
 use crate::subscriptions::pauses::KnownPauses;
 use crate::subscriptions::registry::{CollectCounts, Registry};
+use crate::tasks::handlers::join_and_catch_up;
+use crate::tasks::metering;
 use crate::tasks::removal::TenantRemoval;
-use crate::tasks::{cluster, metering};
 use crate::tenant_data::TenantData;
 use crate::timeline::HostTimeline;
 use crate::watch::SCAN_INTERVAL;
@@ -286,7 +287,7 @@ impl Builder {
             host_name,
         };
 
-        cluster::join(&services).await;
+        join_and_catch_up(&services).await;
         let removal = Arc::new(TenantRemoval::new(services.clone(), last_known));
         removal.apply_configuration().await;
         metering::load(&services).await;

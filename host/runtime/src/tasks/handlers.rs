@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
+use super::cluster;
 use crate::services::Services;
 use crate::subscriptions::registry::Registry;
 
@@ -16,6 +17,43 @@ use crate::subscriptions::registry::Registry;
 const STORE_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the files are read.
 const FILE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// How long a starting host waits for new versions.
+const LOAD_TIMEOUT: Duration = Duration::from_mins(1);
+const LOAD_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Joins the hosts of a shared store, and applies what has changed there while this host was loading
+/// its handlers. A deployment waits only for the hosts with a recent heartbeat, so the last steps
+/// are a heartbeat, and a reading that finds no new version.
+pub(crate) async fn join_and_catch_up(services: &Services) {
+    cluster::join(services).await;
+    let catching_up = async {
+        while load_new_versions(services).await {
+            cluster::join(services).await;
+        }
+    };
+    let _ = timeout(LOAD_TIMEOUT, catching_up).await;
+}
+
+/// Returns whether there were any.
+async fn load_new_versions(services: &Services) -> bool {
+    if services.store.cluster.is_none() || services.membership.had_outage() {
+        return false;
+    }
+    let active = services.registry.active();
+    let followers = active.handlers.values().filter_map(|it| it.uploads.as_deref());
+    let mut changed = Vec::from_iter(followers.map(|it| (it, it.wanted_change())));
+
+    // `follow_store` repeats this, and reports an error.
+    let _ = services.tenant_data.refresh().await;
+    services.update_handlers();
+    changed.retain(|(follower, before)| follower.wanted_change() != *before);
+
+    while changed.iter().any(|(follower, _)| follower.is_behind()) {
+        sleep(LOAD_INTERVAL).await;
+    }
+    !changed.is_empty()
+}
 
 /// Polls the store for the tenants' code, settings and secrets, and applies changes. Never returns.
 pub(crate) async fn follow_store(services: Services) {

@@ -13,6 +13,7 @@ use crate::common::block_on;
 
 pumphouse_e2e::tests! {
     every_host_gets_the_active_version_from_postgres: postgres,
+    a_starting_host_on_postgres_does_not_miss_a_deployment: postgres,
     deploy_fails_unless_every_host_on_postgres_runs_the_version: postgres,
     commands_name_the_hosts_on_postgres_that_do_not_follow_them: postgres,
     a_client_that_disconnects_leaves_no_unused_component_in_postgres: postgres,
@@ -97,6 +98,34 @@ fn every_host_gets_the_active_version_from_postgres() {
     block_on(database.batch_execute("ALTER TABLE pumphouse.histories ADD CHECK (false)")).unwrap();
     let output = deploy(&a, ONE, &[]);
     assert!(output.code == 1 && output.stderr.contains("may or may not"), "{output:#?}");
+}
+
+fn a_starting_host_on_postgres_does_not_miss_a_deployment() {
+    let postgres = block_on(Postgres::start()).unwrap();
+    let url = block_on(postgres.create_database()).unwrap();
+    let (a, b) = (machine(&url, ""), machine(&url, ""));
+    let _host_a = start(&a);
+    let _ = deploy(&a, ONE, &[]).ok();
+
+    // Freeze the second host while it downloads the first version, before its first heartbeat.
+    let database = block_on(Postgres::connect(&url)).unwrap();
+    block_on(database.batch_execute("BEGIN; LOCK pumphouse.component_chunks")).unwrap();
+    let host_b = b.spawn();
+    let observer = block_on(Postgres::connect(&url)).unwrap();
+    let waiting =
+        "SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND query ~ 'SELECT bytes'";
+    host_b.wait_until(TIMEOUT, "the download", || {
+        block_on(observer.execute(waiting, &[])).unwrap() > 0
+    });
+    host_b.signal(Signal::STOP);
+    block_on(database.batch_execute("COMMIT")).unwrap();
+
+    let _ = deploy(&a, TWO, &[]).ok();
+    host_b.signal(Signal::CONT);
+    host_b.wait_for_line("pumphouse started");
+    let log = host_b.log.text();
+    let (before_start, _) = log.split_once("pumphouse started").unwrap();
+    assert!(before_start.contains(&digest(&guest(TWO))[..12]), "{log}");
 }
 
 fn deploy_fails_unless_every_host_on_postgres_runs_the_version() {
