@@ -19,7 +19,7 @@ pub(super) enum Excuse {
     Starved,
     /// The host aborted the call for lack of memory or connections (rule C-18).
     AbortedCall,
-    /// A call that should have succeeded ran until its deadline.
+    /// A call that should have answered ran until its deadline.
     MissedDeadline,
     /// A deadline passed in a frozen process, before the handler could log its call.
     DeadlineWhileFrozen,

@@ -98,8 +98,14 @@ fn the_limit_ends_retries(checker: &mut Checker<'_>, history: &History, calls: &
 
         let between = Period { from: failed.time(), to: next.time() };
         let has_other_store = failed.host != next.host && !features.shares_store;
+        // The host never got this call's answer, and the deadline's fault allows a retry.
+        let was_late = checker.evidence.has_missed_deadline(failed)
+            && !features.rejects_faults
+            && failed.count + 1 < limit
+            && matches!(failed.failure, Some(Failure::Reject | Failure::Delay { .. }));
         let excuse = first_of([
             (Excuse::Starved, checker.evidence.has_starved(failed)),
+            (Excuse::MissedDeadline, was_late),
             (Excuse::SeparateStores, has_other_store && checker.needs_store_for_progress(history)),
             (Excuse::LostOutcome, checker.is_interrupted(between)),
             (Excuse::WorkerFault, checker.worker_faults(&failed.handler, between) > 0),
