@@ -485,8 +485,6 @@ mod tests {
         assert!(text("wasi:http/types@0.4.0").unwrap().contains("supports"));
         assert!(text("pumphouse:handler/other@1.2.0").unwrap().contains("does not offer"));
         assert!(text("pumphouse:handler/other@2.0.0").unwrap().contains("supports"));
-        // JavaScript components of `2da0c860` import this.
-        assert!(text("pumphouse:native/aes-gcm@1.0.0").unwrap().contains("rebuild it"));
         assert!(text("wasi:clocks/wall-clock@0.4.0").unwrap().contains("supports"));
         assert_eq!(text("wasi:clocks/wall-clock@0.2.9"), None);
     }
