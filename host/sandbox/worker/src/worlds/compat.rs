@@ -533,7 +533,10 @@ mod tests {
             assert_eq!(text(name), None);
         }
         assert!(text("pumphouse:load/loader@2.0.0").unwrap().contains("supports"));
-        for name in ["pumphouse:later/hook@1.0.0", "pumphouse:handler/later@1.1.0"] {
+        // JavaScript and Python components of `2da0c860` export the first.
+        for name in
+            ["pumphouse-load", "pumphouse:later/hook@1.0.0", "pumphouse:handler/later@1.1.0"]
+        {
             assert!(text(name).unwrap().contains("would never call"));
         }
     }
