@@ -26,6 +26,7 @@ pub(crate) struct Evidence {
     /// By the number of the original message, and by handler.
     pub(crate) histories: BTreeMap<(usize, String), History>,
     pub(crate) stream_ends: Vec<Timestamp>,
+    pub(crate) pulls_between_streams: Vec<Timestamp>,
     /// The accounts whose balance differs from the sum of their entries.
     pub(crate) wrong_accounts: Vec<String>,
     pub(crate) worker_failures: Vec<Line>,
@@ -138,6 +139,7 @@ impl Run<'_> {
             messages: std::mem::take(&mut self.sender.lock().messages),
             histories: BTreeMap::new(),
             stream_ends: self.broker.stream_ends(),
+            pulls_between_streams: self.broker.pulls_between_streams(),
             wrong_accounts: Vec::new(),
             worker_failures: Vec::new(),
             failed_calls: Vec::new(),

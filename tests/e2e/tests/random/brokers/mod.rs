@@ -161,6 +161,11 @@ pub(crate) trait Broker: Sync {
         Vec::new()
     }
 
+    /// The times at which a pull from Pub/Sub ended, if the hosts otherwise have streams.
+    fn pulls_between_streams(&self) -> Vec<Timestamp> {
+        Vec::new()
+    }
+
     /// Makes the proxies lose the answers to the next few requests. The broker still carries them
     /// out.
     fn lose_answers(&self) {

@@ -56,6 +56,10 @@ fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
 }
 
 impl Pubsub {
+    fn end_times(&self, method: &str) -> Vec<Timestamp> {
+        self.proxy.end_times(method).into_iter().map(|it| it.try_into().unwrap()).collect()
+    }
+
     /// Creates a topic, and returns its full name. Also creates a subscription that only the test
     /// uses, to count the messages. The subscription that hosts read is created elsewhere.
     fn create_topic(&self, queue: Queue) -> Value {
@@ -166,7 +170,11 @@ impl Broker for Pubsub {
     }
 
     fn stream_ends(&self) -> Vec<Timestamp> {
-        self.proxy.end_times("StreamingPull").into_iter().map(|it| it.try_into().unwrap()).collect()
+        self.end_times("StreamingPull")
+    }
+
+    fn pulls_between_streams(&self) -> Vec<Timestamp> {
+        if self.uses_stream { self.end_times("Pull") } else { Vec::new() }
     }
 
     fn lose_answers(&self) {

@@ -35,7 +35,7 @@ pub(super) enum Excuse {
     SeparateStores,
     /// The handler got a new name, and its records belong to the old one.
     Renamed,
-    /// Pub/Sub's emulator lost a key's order when a stream ended.
+    /// Pub/Sub's emulator lost a key's order when a stream or a pull ended.
     EndedStream,
     /// A redrive with `--via source` published a new message, which may join a batch (rule B-3).
     RedriveViaSource,

@@ -3,6 +3,7 @@
 //! Each call of the test's handler may write a row and publish an event. A step is a fault or
 //! command during the run. Codes such as T-1 are rules in `docs/how-it-works/rules.md`.
 
+use jiff::Timestamp;
 use std::collections::HashMap;
 
 use super::excuses::{Excuse, first_of};
@@ -163,25 +164,34 @@ fn keys_stay_in_order(checker: &mut Checker<'_>) {
     }
 }
 
+/// Whether Pub/Sub's emulator may have pushed this call's message ahead of the `earlier` one.
+///
+/// It pushes a key's later messages to a stream, although an earlier one is still leased or delayed,
+/// if that one went to a pull or to a stream that has ended. `stream/overtaking.rs` in that broker's
+/// tests shows both with a raw client. A host pulls while deferrals would clog its stream, and opens
+/// another stream when its concurrency changes.
+pub(super) fn may_emulator_lose_order(checker: &Checker<'_>, earlier: usize, later: &Call) -> bool {
+    let evidence = checker.evidence;
+    // Allow a margin, because the proxy records an end a little before or after the emulator does.
+    let wait = checker.period_since_sent(earlier, later.time());
+    let around = wait.widen(NOTICE_SECONDS, NOTICE_SECONDS);
+    let has_any = |ends: &[Timestamp]| ends.iter().any(|end| around.contains(*end));
+
+    // Within one host, the order of pulled and pushed messages is the host's job.
+    let mut calls =
+        checker.features.handlers.iter().flat_map(|it| &evidence.history(earlier, it).calls);
+    let is_on_other_host = calls.any(|it| it.host != later.host);
+    has_any(&evidence.stream_ends) || (is_on_other_host && has_any(&evidence.pulls_between_streams))
+}
+
 /// Fails the run because `later` overtook `earlier`, unless a host had lost its lease, or a
 /// bug in Pub/Sub's emulator explains it.
-///
-/// When a stream ends, the emulator pushes a key's later messages to another stream, although an
-/// earlier one is still leased or delayed. `stream/overtaking.rs` in that broker's tests shows this
-/// with a raw client. So overtaking is excused only if a step has ended a stream while the earlier
-/// message was waiting.
 fn report_overtaking(checker: &mut Checker<'_>, earlier: &Call, later: &Call) {
-    let wait = checker.period_since_sent(earlier.number, later.time());
-    let has_step = checker.is_interrupted(wait) || checker.is_affected(Effect::Releases, wait);
-    // Allow a margin, because the proxy records a stream's end a little before or after the
-    // emulator notices it.
-    let around = wait.widen(NOTICE_SECONDS, NOTICE_SECONDS);
-    let has_lost_stream = checker.evidence.stream_ends.iter().any(|end| around.contains(*end));
-
+    let has_lost_order = may_emulator_lose_order(checker, earlier.number, later);
     let life = checker.period_since_sent(earlier.number, earlier.time());
     let excuse = first_of([
         (Excuse::IsolatedHost, checker.journal.has(Effect::Isolates, life)),
-        (Excuse::EndedStream, has_step && has_lost_stream),
+        (Excuse::EndedStream, has_lost_order),
     ]);
     if !checker.accept(excuse) {
         let what = "a later message overtook an earlier one with its key";

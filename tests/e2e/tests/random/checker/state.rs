@@ -9,7 +9,8 @@
 use jiff::Timestamp;
 
 use super::excuses::{Excuse, first_of};
-use super::{CALL_SECONDS, Checker, NOTICE_SECONDS, moment};
+use super::safety::may_emulator_lose_order;
+use super::{CALL_SECONDS, Checker, moment};
 use crate::config::MAX_CONCURRENCY;
 use crate::evidence::History;
 use crate::features::{DedupKey, SHORT_TTL};
@@ -78,8 +79,8 @@ fn repeats_have_a_cause<'a>(checker: &mut Checker<'a>, history: &'a History) {
     }
 }
 
-/// Whether the call ran ahead of an earlier message with its key, after a stream had ended (see
-/// `report_overtaking` in `safety.rs`). If that message is then released, Pub/Sub delivers the key's
+/// Whether the call ran ahead of an earlier message with its key, because of Pub/Sub's
+/// emulator. If that message is then released, Pub/Sub delivers the key's
 /// later messages again, even acknowledged ones: <https://cloud.google.com/pubsub/docs/ordering>.
 fn has_overtaken(checker: &Checker<'_>, call: &Call) -> bool {
     let evidence = checker.evidence;
@@ -89,10 +90,9 @@ fn has_overtaken(checker: &Checker<'_>, call: &Call) -> bool {
         .filter(|it| it.is_confirmed && it.ordering_key.as_ref() == Some(key));
 
     earlier.map(|message| message.body.number).any(|number| {
-        let wait = checker.period_since_sent(number, call.time()).widen(0, NOTICE_SECONDS);
         let mut calls =
             checker.features.handlers.iter().flat_map(|it| &evidence.history(number, it).calls);
-        evidence.stream_ends.iter().any(|end| wait.contains(*end))
+        may_emulator_lose_order(checker, number, call)
             && calls.any(|it| it.number == number && !it.is_redriven && it.began_at > call.began_at)
     })
 }
