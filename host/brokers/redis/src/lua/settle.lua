@@ -31,7 +31,9 @@ local function settle(id, delivery_count, action, millis)
   -- A deferred entry is due when its idle time reaches DEFERRED_IDLE_TIME. So set the idle time to
   -- that number minus the delay.
   local consumer, idle_time = DEFERRED_CONSUMER, DEFERRED_IDLE_TIME - tonumber(millis)
-  if action == 'extend' then
+  -- An entry that is due immediately gets a lease of zero instead. Redis 8 keeps pending entries
+  -- sorted by idle time, and would walk through all leased ones for each entry that we set back.
+  if action == 'extend' or millis == '0' then
     consumer, idle_time = consumer_for_lease(millis), 0
   end
   -- With JUSTID, the count stays the same.
