@@ -6,14 +6,13 @@
 
 use std::time::Duration;
 
+use crate::concurrency::START;
 use crate::{CallReport, CallUsage, Fault, FaultKind, Outcome};
 
 /// The maximum of `batch.size`.
 pub const MAX_BATCH_SIZE: usize = 1_000;
 /// The maximum size of a batch. A message that would exceed it starts the next batch instead.
 pub const MAX_BATCH_BYTES: usize = 4 << 20;
-/// The default of a subscription's `concurrency`.
-pub const DEFAULT_CONCURRENCY: usize = 16;
 
 /// A subscription's `batch`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,7 +37,7 @@ pub fn messages_per_call(batch: Option<BatchSettings>) -> usize {
 /// need a sandbox instance each.
 #[must_use]
 pub fn max_calls(batch: Option<BatchSettings>, concurrency: usize) -> usize {
-    concurrency.div_ceil(messages_per_call(batch)).max(DEFAULT_CONCURRENCY).min(concurrency)
+    concurrency.div_ceil(messages_per_call(batch)).max(START).min(concurrency)
 }
 
 /// The result of a call, with one outcome for each message of its [`Batch`](crate::ports::Batch).
@@ -98,18 +97,18 @@ impl BatchReport {
     /// the first has the lines that the handler logged.
     #[must_use]
     pub fn split(self, messages: usize) -> Vec<CallReport> {
-        let Self { result, usage, waited, mut output, hold, was_aborted, has_write_after_commit } =
-            self;
-        let results = match result.and_then(|outcomes| check_length(outcomes, messages)) {
-            Ok(outcomes) => outcomes.into_iter().map(Ok).collect(),
-            Err(fault) => vec![Err(fault); messages],
-        };
+        let mut results = Vec::new();
+        let mut shared = self.map_result(|result| {
+            results = match result.and_then(|outcomes| check_length(outcomes, messages)) {
+                Ok(outcomes) => outcomes.into_iter().map(Ok).collect(),
+                Err(fault) => vec![Err(fault); messages],
+            };
+            Ok(Outcome::Ack)
+        });
 
-        let usage = share_of(usage, u32::try_from(messages).unwrap_or(u32::MAX).max(1));
-        let report = |result| {
-            let output = std::mem::take(&mut output);
-            CallReport { result, usage, waited, output, hold, was_aborted, has_write_after_commit }
-        };
+        shared.usage = share_of(shared.usage, u32::try_from(messages).unwrap_or(u32::MAX).max(1));
+        let report =
+            |result| CallReport { result, output: std::mem::take(&mut shared.output), ..shared };
         results.into_iter().map(report).collect()
     }
 }

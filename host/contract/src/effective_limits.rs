@@ -43,8 +43,11 @@ pub struct EffectiveHandler {
 pub struct EffectiveConcurrency {
     /// The lowest of the subscription's `concurrency` and the limits of its handler, its tenant and
     /// the host. `concurrency` counts messages, but the other three count calls, so with batches
-    /// they are first multiplied by `batch.size`.
+    /// they are first multiplied by `batch.size`. A subscription that finds its own concurrency has only
+    /// those three.
     pub max_messages: usize,
+    /// Whether it doesn't find its own concurrency.
+    pub is_fixed: bool,
     /// The configuration key of the lowest limit. `None` if none is lower than `concurrency`.
     pub limited_by: Option<String>,
 }

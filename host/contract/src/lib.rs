@@ -47,6 +47,7 @@ pub mod activity;
 pub mod batch;
 pub mod canary;
 mod capabilities;
+pub mod concurrency;
 pub mod copy;
 pub mod count;
 mod dead_letter_result;

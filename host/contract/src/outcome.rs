@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::concurrency::Trouble;
+
 /// The handler's answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
@@ -290,6 +292,8 @@ pub struct CallReport<T = Outcome> {
     pub was_aborted: bool,
     /// Whether a server has accepted an HTTP write after the handler's own commit (T-9).
     pub has_write_after_commit: bool,
+    /// The worst that its servers have answered, even if the handler has coped with it.
+    pub trouble: Option<Trouble>,
 }
 
 impl CallReport {
@@ -304,6 +308,7 @@ impl CallReport {
             hold: None,
             was_aborted: false,
             has_write_after_commit: false,
+            trouble: None,
         }
     }
 
@@ -321,16 +326,15 @@ impl<T> CallReport<T> {
         self,
         map: impl FnOnce(Result<T, Fault>) -> Result<U, Fault>,
     ) -> CallReport<U> {
-        let Self { result, usage, waited, output, hold, was_aborted, has_write_after_commit } =
-            self;
         CallReport {
-            result: map(result),
-            usage,
-            waited,
-            output,
-            hold,
-            was_aborted,
-            has_write_after_commit,
+            result: map(self.result),
+            usage: self.usage,
+            waited: self.waited,
+            output: self.output,
+            hold: self.hold,
+            was_aborted: self.was_aborted,
+            has_write_after_commit: self.has_write_after_commit,
+            trouble: self.trouble,
         }
     }
 }

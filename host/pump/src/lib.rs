@@ -86,6 +86,7 @@ pub use effects::pending::PendingMessages;
 pub use effects::transaction::{OpenTransaction, TransactionEnd};
 pub use handover::Handover;
 pub use leases::{LeaseSettings, LeaseTable, LeasedDelivery, Unsettled};
+pub use limits::concurrency::SpareCalls;
 pub use limits::rate::{CallPermit, RateLimiter};
 pub use limits::shared::SharedLimit;
 pub use outbox::{AddressedMessage, CallOutbox, NamedSinks};

@@ -80,12 +80,6 @@ impl Linger {
         self.was_last_receive_full.load(Ordering::Relaxed)
     }
 
-    /// Whether recent messages have spent most of their time waiting for a processor or an
-    /// instance.
-    pub(crate) fn are_calls_mostly_waiting(&self) -> bool {
-        self.recent.lock().is_some_and(|recent| recent.waited > recent.duration / 2)
-    }
-
     pub(crate) fn record_receive(&self, requested: usize, received: usize) {
         self.was_last_receive_full.store(received >= requested, Ordering::Relaxed);
     }

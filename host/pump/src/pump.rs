@@ -11,7 +11,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
 use pumphouse_contract::Message;
@@ -41,56 +41,47 @@ const MIN_CLOSE_TIME: Duration = Duration::from_secs(1);
 const RETIREMENT_GRACE: Duration = Duration::from_secs(30);
 /// How often a new pump takes over the slots that retired ones have freed.
 const TAKEOVER_INTERVAL: Duration = Duration::from_millis(50);
-/// How often to check whether the tenant's limit was raised.
-const LIMIT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Receives until shutdown. Asks only for as many messages as the handler can start now, so that
 /// none has to be released unhandled (C-18).
 ///
 /// Each receive needs a permit, which has one slot for each message that the receive asks for.
 ///
-/// A pump runs this loop a few times concurrently, to hide the broker's latency.
-async fn run(context: Arc<Context>, receiver: Arc<Receiver>) {
+/// While there are messages, a pump runs several of these `loops`, to hide the broker's latency. An
+/// idle source has only one open receive, which saves requests and makes a pause quick.
+async fn run(context: Arc<Context>, receiver: Arc<Receiver>, loops: Arc<AtomicUsize>) {
     let mut failures = 0;
 
     while let Some(mut permit) = receiver.acquire_permit().await {
-        match receiver.receive(&mut permit).await {
-            Ok(deliveries) if deliveries.is_empty() => {
-                failures = 0;
+        let needed = match receiver.receive(&mut permit).await {
+            Ok((deliveries, _)) if deliveries.is_empty() => {
                 drop(permit); // the tenant's other subscriptions can use the slots meanwhile
-                receiver.wait_until_needed().await;
+                receiver.yield_to_others().await;
+                if context.receives.count() > 0 { 1 } else { loops.load(SeqCst) }
             }
-            Ok(deliveries) => {
-                failures = 0;
-                dispatch(&context, deliveries, permit.take_slots());
-                receiver.finish(permit);
+            Ok((deliveries, turn)) => {
+                dispatch(&context, deliveries, permit.take_slots(), turn);
+                receiver.loops_needed(loops.load(SeqCst))
             }
             Err(error) => {
                 receiver.back_off(permit, error, failures).await;
                 failures = failures.saturating_add(1);
+                continue;
             }
+        };
+        failures = 0;
+
+        if loops.fetch_update(SeqCst, SeqCst, |count| (count > needed).then(|| count - 1)).is_ok() {
+            return;
+        }
+        for _ in loops.fetch_max(needed, SeqCst)..needed {
+            start_loop(&context, &receiver, &loops);
         }
     }
 }
 
-/// Starts as many loops as the limits need. Adds more if a reload raises the tenant's limit, which
-/// doesn't restart the pump.
-async fn start_loops(context: Arc<Context>, receiver: Arc<Receiver>) {
-    let mut loops = 0;
-    loop {
-        while loops < receiver.loops_needed() {
-            context.tasks.spawn(run(context.clone(), receiver.clone()));
-            loops += 1;
-        }
-        if loops >= receiver.max_loops() {
-            return;
-        }
-
-        let interval = sleep(LIMIT_CHECK_INTERVAL);
-        if context.signals.stop_receiving.run_until_cancelled(interval).await.is_none() {
-            return;
-        }
-    }
+fn start_loop(context: &Arc<Context>, receiver: &Arc<Receiver>, loops: &Arc<AtomicUsize>) {
+    context.tasks.spawn(run(context.clone(), receiver.clone(), loops.clone()));
 }
 
 /// The pump of one subscription. Dropping it doesn't stop it.
@@ -169,7 +160,7 @@ impl Pump {
         let context = Arc::new(Context::new(subscription, carryover));
         let receiver = Arc::new(Receiver::new(context.clone()));
 
-        context.tasks.spawn(start_loops(context.clone(), receiver.clone()));
+        start_loop(&context, &receiver, &Arc::new(AtomicUsize::new(1)));
         Self { context, receiver }
     }
 
@@ -177,23 +168,6 @@ impl Pump {
     #[must_use]
     pub fn open_receives(&self) -> usize {
         self.context.receives.count()
-    }
-
-    /// Whether a higher `concurrency` would let more messages run right now: all slots are in use,
-    /// and the source probably has more messages.
-    ///
-    /// It is false if most messages wait for their ordering key, a processor, a hold or an outage,
-    /// because more slots would only let more of them wait.
-    #[must_use]
-    pub fn lacks_slots(&self) -> bool {
-        let Context { linger, limits, health, .. } = &*self.context;
-        !self.receiver.has_free_slot()
-            && linger.was_last_receive_full()
-            // At least half of the messages are running, and not waiting for their keys.
-            && linger.expected_settlements() * 2 >= limits.concurrency()
-            && !linger.are_calls_mostly_waiting()
-            && !self.context.hold().is_active()
-            && !health.has_outage()
     }
 
     /// Stops receiving until [`Pump::resume`]. If the pause lasts two seconds, releases the
@@ -274,7 +248,7 @@ impl Pump {
         &self.context.subscription
     }
 
-    /// The maximum number of concurrent calls that all limits allow.
+    /// How many dead letters a redrive may run concurrently.
     #[must_use]
     pub fn max_calls(&self) -> usize {
         self.context.limits.max_calls()
@@ -357,6 +331,6 @@ impl Pump {
         let unused_time = if has_drained { abort_time } else { Duration::ZERO };
         let _ = timeout(unused_time.max(MIN_CLOSE_TIME), self.subscription().source.close()).await;
         health.set_condition(Condition::Stopped);
-        Stopped { clean: has_ended && !self.context.has_left_unsettled.load(Ordering::SeqCst) }
+        Stopped { clean: has_ended && !self.context.has_left_unsettled.load(SeqCst) }
     }
 }

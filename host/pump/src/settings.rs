@@ -24,6 +24,7 @@ pub use pumphouse_contract::settings::DeduplicationKey;
 use pumphouse_contract::{Clock, Destination, Destinations, LeaseBudget, Message, Policy, Reason};
 use tokio::sync::Mutex;
 
+use crate::limits::concurrency::SpareCalls;
 use crate::limits::rate::RateLimiter;
 use crate::limits::shared::SharedLimit;
 use crate::record::tail::Tail;
@@ -32,6 +33,7 @@ use crate::record::tail::Tail;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
     /// The maximum number of messages in progress. With 1, they are handled one after another.
+    /// With [`Subscription::spare_calls`], it is only the first.
     pub concurrency: usize,
     /// `None` if each message has a separate call. With batches, there must be only one binding.
     pub batch: Option<BatchSettings>,
@@ -229,6 +231,8 @@ pub struct Subscription {
     /// The tenant's limits on concurrent calls. They apply to all bindings, and to the tenant's
     /// other subscriptions too.
     pub limits: Vec<Arc<SharedLimit>>,
+    /// Set if the subscription finds its own concurrency: the calls of its tenant that it may grow by.
+    pub spare_calls: Option<Arc<SpareCalls>>,
     /// Limits on the rate of calls: first the subscription's, then the tenant's.
     pub rate_limiters: Vec<Arc<RateLimiter>>,
     /// Called when a handler asks for a *hold*, a time without calls, to tell the other hosts. Must

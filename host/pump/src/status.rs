@@ -74,6 +74,7 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
             && !matches!(condition, Condition::Paused | Condition::OverQuota),
         results,
         in_flight: context.progress.in_flight(),
+        concurrency: context.limits.concurrency.found(),
         oldest_in_progress: context.progress.oldest(context.now()),
         oldest_unfinished: context.carryover.oldest_unfinished.get(context.now()),
         handler,
@@ -92,7 +93,7 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
 /// earlier pumps use up all of `concurrency`.
 fn is_first_receive_delayed(context: &Context) -> bool {
     context.hold().is_active()
-        || context.carryover.retired_in_flight() >= context.limits.concurrency()
+        || context.carryover.retired_in_flight() >= context.limits.concurrency.limit()
 }
 
 fn binding_status(binding: &Binding) -> BindingStatus {

@@ -77,6 +77,7 @@ impl TestSubscription {
                 ..Sinks::default()
             },
             limits: Vec::new(),
+            spare_calls: None,
             rate_limiters: Vec::new(),
             on_hold: None,
             retention: Arc::default(),

@@ -30,8 +30,7 @@ pub(super) fn items(
 ) -> impl Iterator<Item = Item> {
     let Subscription { name, handler, notices, .. } = subscription;
     let notices = notices.iter().map(|(text, detail)| warning("notice", name, text).detail(detail));
-    let others =
-        [growing_backlog(subscription, chart), concurrency(subscription), unfinished(subscription)];
+    let others = [growing_backlog(subscription, chart), unfinished(subscription)];
 
     let items =
         condition(subscription).into_iter().chain(notices).chain(others.into_iter().flatten());
@@ -78,19 +77,10 @@ fn growing_backlog(subscription: &Subscription, chart: Option<&TimelineChart>) -
 
     (first < middle && middle < waiting && waiting - first >= MIN_GROWTH).then(|| {
         let (minutes, rate) = (2 * GROWTH_MINUTES, subscription.messages_per_second);
+        let cause = subscription.explain_concurrency().map(|it| format!("; {it}")).unwrap_or_default();
         warning("backlog", &subscription.name, "has a growing backlog").detail(&format!(
-            "{waiting} messages wait, up from {first} about {minutes} minutes ago; more arrive than the {rate} a second that it handles"
+            "{waiting} messages wait, up from {first} about {minutes} minutes ago; more arrive than the {rate} a second that it handles{cause}"
         ))
-    })
-}
-
-fn concurrency(subscription: &Subscription) -> Option<Item> {
-    subscription.needs_more_concurrency.then(|| {
-        let key = subscription.concurrency_limited_by.as_deref().unwrap_or("its `concurrency`");
-        warning("concurrency", &subscription.name, "has waiting messages, but processors are idle")
-            .detail(&format!(
-                "raise {key} if the servers that its handler calls can take more load"
-            ))
     })
 }
 

@@ -42,7 +42,10 @@ fn lines(status: &Status, chart: Option<&TimelineChart>) -> Vec<String> {
 fn a_failing_subscription_comes_before_a_warning() {
     let status = with_subscriptions([
         Subscription { rejected: 9, ..running("a") },
-        Subscription { needs_more_concurrency: true, ..running("b") },
+        Subscription {
+            notices: [("lacks memory".into(), "add some".into())].into(),
+            ..running("b")
+        },
         Subscription {
             healthy: false,
             condition: "failing".into(),
@@ -51,19 +54,19 @@ fn a_failing_subscription_comes_before_a_warning() {
             ..running("c")
         },
     ]);
-    let expected = [
-        "c is failing, with 2 waiting messages: boom",
-        "b has waiting messages, but processors are idle: raise its `concurrency` if the servers that its handler calls can take more load",
-    ];
+    let expected = ["c is failing, with 2 waiting messages: boom", "b lacks memory: add some"];
     assert_eq!(lines(&status, None), expected);
 }
 
 #[test]
 fn a_backlog_needs_attention_if_it_keeps_growing() {
     let histories = [("burst", [0, 0]), ("growing", [100, 300]), ("shrinking", [400, 900])];
-    let status = with_subscriptions(
-        histories.map(|(name, _)| Subscription { waiting: Some(500), ..running(name) }),
-    );
+    let status = with_subscriptions(histories.map(|(name, _)| Subscription {
+        waiting: Some(500),
+        concurrency: Some(20),
+        concurrency_held_by: Some("it must".into()),
+        ..running(name)
+    }));
     assert_eq!(with_backlog(&status.subscriptions).len(), 3);
 
     let series = histories.map(|(name, [first, middle])| {
@@ -80,6 +83,7 @@ fn a_backlog_needs_attention_if_it_keeps_growing() {
     let expected =
         "growing has a growing backlog: 500 messages wait, up from 100 about 6 minutes ago";
     assert!(matches!(&*found, [only] if only.starts_with(expected)), "{found:?}");
+    assert!(found[0].ends_with("; the concurrency of growing stays at 20, because it must"));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Hosts that share a store send each other reports. This module compares them and adds them up.
 
+mod concurrency;
 mod pauses;
 mod report;
 mod reports;

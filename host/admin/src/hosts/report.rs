@@ -8,6 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use pumphouse_contract::concurrency::FoundConcurrency;
 use pumphouse_contract::health::Results;
 use pumphouse_contract::names::{short_digest, tenant_of};
 use pumphouse_contract::ports::{
@@ -93,10 +94,9 @@ pub struct SubscriptionReport {
     pub messages_per_second: f64,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) in_flight: usize,
-    /// Whether its messages have recently waited because of a concurrency limit, although the host
-    /// had idle CPUs.
+    /// `None` if the configuration fixes its `concurrency`.
     #[serde(skip_serializing_if = "is_default")]
-    pub needs_more_concurrency: bool,
+    pub(crate) concurrency: Option<FoundConcurrency>,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) oldest_in_progress_seconds: Option<f64>,
     #[serde(skip_serializing_if = "is_default")]
@@ -252,6 +252,7 @@ impl SubscriptionReport {
             failed: status.activity.counts.failed,
             rejected: status.activity.counts.rejected,
             in_flight: status.in_flight,
+            concurrency: status.concurrency,
             oldest_in_progress_seconds: status.oldest_in_progress.map(|age| age.as_secs_f64()),
             oldest_unfinished: status.oldest_unfinished,
             ..Self::default()

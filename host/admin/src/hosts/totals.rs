@@ -6,6 +6,7 @@ use pumphouse_contract::canary::CanaryCounts;
 use pumphouse_contract::ports::{Condition, EffectiveConcurrency, HandlerStatus};
 use pumphouse_contract::routing::is_all_handlers;
 
+use super::concurrency::Concurrency;
 use crate::hosts::report::{HostReport, SubscriptionReport};
 use crate::hosts::reports::{Reports, is_paused};
 use crate::json::{
@@ -63,6 +64,11 @@ fn subscription(
     // If several hosts have the same notice, keep the details of this host, which comes first.
     let notices = reports.iter().rev().flat_map(|it| it.notices.clone()).collect();
 
+    let found = reports.iter().filter_map(|it| it.concurrency).max_by_key(|it| it.limit);
+    let is_busy = |max| waiting != Some(0) && reports.iter().any(|it| it.in_flight * 2 > max);
+    let concurrency =
+        concurrency.map(|it| Concurrency::new(it, found, is_busy)).unwrap_or_default();
+
     Some(Subscription {
         name: name.to_owned(),
         healthy: shown.healthy,
@@ -79,10 +85,9 @@ fn subscription(
         rejected: sum(|it| it.rejected),
         waiting,
         in_flight,
-        concurrency: concurrency.map(|it| it.max_messages),
-        concurrency_limited_by: concurrency.and_then(|it| it.limited_by.clone()),
-        needs_more_concurrency: waiting != Some(0)
-            && reports.iter().any(|it| it.needs_more_concurrency),
+        concurrency: concurrency.messages,
+        concurrency_limited_by: concurrency.limited_by,
+        concurrency_held_by: concurrency.held_by,
         oldest_in_progress_seconds: ages.reduce(f64::max),
         oldest_unfinished: reports.iter().filter_map(|it| it.oldest_unfinished.clone()).max(),
         handler: with_list.unwrap_or(shown).handler.clone(),

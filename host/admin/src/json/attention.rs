@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct AttentionItem {
     /// `store`, `configuration`, `host`, `handler`, `undeployed`, `canary`, `requests`, `worker`,
-    /// `shortage`, `dead-letters`, `subscription`, `paused`, `notice`, `backlog`, `concurrency`,
+    /// `shortage`, `dead-letters`, `subscription`, `paused`, `notice`, `backlog`,
     /// `unfinished`, `queue` or `tenants`. Later versions may add kinds.
     pub kind: String,
     pub level: AttentionLevel,

@@ -59,6 +59,19 @@ pub struct Status {
     pub attention: Option<Vec<AttentionItem>>,
 }
 
+impl Subscription {
+    /// Says what holds its concurrency, if anything does.
+    #[must_use]
+    pub fn explain_concurrency(&self) -> Option<String> {
+        let (name, messages) = (&self.name, self.concurrency?);
+        if let Some(key) = &self.concurrency_limited_by {
+            return Some(format!("{key} limits the concurrency of {name} to {messages}"));
+        }
+        let reason = self.concurrency_held_by.as_ref()?;
+        Some(format!("the concurrency of {name} stays at {messages}, because {reason}"))
+    }
+}
+
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct Subscription {
     pub name: String,
@@ -87,15 +100,14 @@ pub struct Subscription {
     /// The messages in the source that aren't in flight. Null if the broker doesn't say.
     pub waiting: Option<u64>,
     pub in_flight: usize,
-    /// How many calls can run concurrently on this host. Null if its configuration doesn't have the
-    /// subscription.
+    /// How many messages a host handles at a time. If the hosts have found different numbers, it is
+    /// the highest. Null if this host's configuration doesn't have the subscription.
     pub concurrency: Option<usize>,
-    /// The key of the limit that is lower than the subscription's own `concurrency`.
+    /// The key of the handler's, tenant's or host's limit that allows no more.
     pub concurrency_limited_by: Option<String>,
-    /// True if messages wait because it has reached its `concurrency`, while a host's processors are
-    /// idle. Otherwise missing.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub needs_more_concurrency: bool,
+    /// Any other reason why that number doesn't grow, as a text. Missing if it grows, or has no need to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub concurrency_held_by: Option<String>,
     pub oldest_in_progress_seconds: Option<f64>,
     /// The oldest message that is being retried. Missing if the hosts know none.
     #[serde(skip_serializing_if = "Option::is_none")]

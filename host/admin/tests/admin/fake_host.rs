@@ -213,7 +213,8 @@ impl Tenants for FakeHost {
 impl EffectiveLimits for FakeHost {
     fn concurrency(&self, _: Option<&str>) -> BTreeMap<String, EffectiveConcurrency> {
         let limited_by = Some("host.max_instances".to_owned());
-        [("orders".to_owned(), EffectiveConcurrency { max_messages: 8, limited_by })].into()
+        let concurrency = EffectiveConcurrency { max_messages: 8, is_fixed: false, limited_by };
+        [("orders".to_owned(), concurrency)].into()
     }
 
     fn tenant(&self, name: &str) -> Option<EffectiveTenant> {

@@ -123,19 +123,19 @@ async fn the_totals_include_only_living_hosts() {
 }
 
 #[tokio::test]
-async fn a_subscription_needs_more_concurrency_if_one_host_says_so_and_messages_wait() {
-    let hint = async |in_flight: usize| {
-        let limited = other("b", |it| {
-            it["subscriptions"]["orders"]["needs_more_concurrency"] = true.into();
-            it["subscriptions"]["orders"]["in_flight"] = in_flight.into();
+async fn the_concurrency_is_the_highest_that_a_host_has_found_within_the_limits() {
+    let shown = async |limit: usize| {
+        let report = other("b", |it| {
+            it["subscriptions"]["orders"]["concurrency"] =
+                json!({ "limit": limit, "held_by": "SlowerCalls" });
         });
-        status_with([limited]).await["subscriptions"][0]["needs_more_concurrency"].take()
+        let orders = status_with([report]).await["subscriptions"][0].take();
+        json!(["", "_limited_by", "_held_by"].map(|end| &orders[format!("concurrency{end}")]))
     };
 
-    // The source has 12 messages, and 2 are in flight on host `a`. With 9 more in flight on `b`,
-    // one message waits. With 10, none does.
-    assert_eq!(hint(9).await, true);
-    assert_eq!(hint(10).await, Value::Null);
+    // `FakeHost` reports that `host.max_instances` allows 8.
+    assert_eq!(shown(6).await, json!([6, null, "more calls at a time make each one slower"]));
+    assert_eq!(shown(16).await, json!([8, "host.max_instances", null]));
 }
 
 #[tokio::test]

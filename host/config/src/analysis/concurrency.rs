@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use pumphouse_contract::batch::{self, messages_per_call};
+use pumphouse_contract::concurrency::START;
 use pumphouse_contract::effective_limits::EffectiveConcurrency;
+use pumphouse_contract::isolation::Isolation;
 use pumphouse_reader::{Code, Problem, Report};
 
 use super::effective::EffectiveSubscription;
@@ -36,6 +38,7 @@ impl Config {
                 max_messages: lowest
                     .as_ref()
                     .map_or(subscription.concurrency, |it| it.max_messages),
+                is_fixed: !subscription.finds_concurrency,
                 limited_by: lowest.map(|limit| self.key_in_file(subscription, limit.key)),
             };
             (subscription.name.clone(), concurrency)
@@ -57,7 +60,28 @@ impl Config {
     #[must_use]
     pub fn tenant_concurrency(&self, tenant: &str) -> usize {
         let configured = self.tenants.get(tenant).and_then(|tenant| tenant.limits.instances);
-        configured.unwrap_or((self.host.max_heavy_instances() / 4).max(1))
+        // Without isolation, all tenants share these instances. A plan is for many tenants.
+        let is_on_plan = self.tenants.get(tenant).is_some_and(|tenant| tenant.is_on_plan);
+        let quarters = if self.host.isolation == Isolation::None || is_on_plan { 1 } else { 3 };
+        configured.unwrap_or((self.host.max_heavy_instances() * quarters / 4).max(1))
+    }
+
+    /// The calls of each tenant that its subscriptions may grow by. A subscription needs none of its
+    /// calls while it is idle, so that is about a quarter of the tenant's limit even if it has many.
+    #[must_use]
+    pub fn spare_calls(&self) -> BTreeMap<&str, usize> {
+        let mut needed = BTreeMap::<&str, usize>::new();
+        for effective in self.subscriptions.iter().filter_map(|it| self.effective_subscription(it))
+        {
+            *needed.entry(&effective.subscription.tenant).or_default() +=
+                max_calls(self, effective);
+        }
+
+        let spare = |(tenant, calls): (_, usize)| {
+            let limit = self.tenant_concurrency(tenant).min(self.host.max_instances);
+            (tenant, limit.saturating_sub(calls.max(START)).max(limit.saturating_sub(START) / 4))
+        };
+        needed.into_iter().map(spare).collect()
     }
 }
 
@@ -72,8 +96,9 @@ fn lower_limits(
     config: &Config,
     effective: EffectiveSubscription<'_>,
 ) -> impl Iterator<Item = CallLimit> {
-    let concurrency = effective.subscription.concurrency;
-    all_limits(config, effective).filter(move |limit| limit.max_messages < concurrency)
+    let Subscription { concurrency, finds_concurrency, .. } = *effective.subscription;
+    let all = all_limits(config, effective);
+    all.filter(move |limit| finds_concurrency || limit.max_messages < concurrency)
 }
 
 /// The limits of the handlers, the tenant and the host.

@@ -151,6 +151,11 @@ impl<'a> EffectiveSubscription<'a> {
         let ordering =
             if source.capabilities.ordering == Ordering::Key { "by key" } else { "none" };
 
+        let concurrency = match self.subscription.concurrency {
+            first if self.subscription.finds_concurrency => format!("automatic, from {first}"),
+            fixed => fixed.to_string(),
+        };
+
         let mut rows = vec![("source", source.endpoint.to_string())];
         rows.extend(self.handler_rows());
         rows.extend(self.subscription.batch.map(|batch| {
@@ -158,7 +163,7 @@ impl<'a> EffectiveSubscription<'a> {
             ("batch", format!("up to {} messages within {wait}", batch.size))
         }));
         rows.extend([
-            ("concurrency", self.subscription.concurrency.to_string()),
+            ("concurrency", concurrency),
             (
                 "messages_rate",
                 self.subscription.messages_rate.map_or_else(none, |it| it.to_string()),

@@ -15,7 +15,7 @@ use crate::sections::root::Config;
 use crate::sections::shared::Route;
 use crate::sections::store_queue;
 use crate::sections::subscription::Subscription;
-use crate::sections::tenant::{HandlerConfig, stand_in};
+use crate::sections::tenant::{HandlerConfig, Tenant, stand_in};
 
 impl Config {
     /// A configuration with only this tenant, its plan, its handlers, and its part of each shared
@@ -86,7 +86,10 @@ impl Config {
             host: self.host.clone(),
             brokers: self.brokers.clone(),
             connections: self.connections.clone(),
-            tenants: BTreeMap::from([(tenant.to_owned(), plan.tenant)]),
+            tenants: BTreeMap::from([(
+                tenant.to_owned(),
+                Tenant { is_on_plan: true, ..plan.tenant },
+            )]),
             handlers: handlers.collect(),
             plans: BTreeMap::from([(plan_name.clone(), plan.clone())]),
             subscriptions: subscriptions.collect(),

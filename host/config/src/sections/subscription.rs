@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use pumphouse_broker_common::{Endpoint, SinkConfig, SourceConfig};
-use pumphouse_contract::batch::{BatchSettings, DEFAULT_CONCURRENCY, MAX_BATCH_SIZE};
+use pumphouse_contract::batch::{BatchSettings, MAX_BATCH_SIZE};
+use pumphouse_contract::concurrency::START;
 use pumphouse_contract::ports::Ordering;
 use pumphouse_contract::routing::{Unmatched, all_handlers};
 use pumphouse_contract::settings::{DeduplicationKey, Rate};
@@ -50,6 +51,8 @@ pub struct Subscription {
     pub unmatched: Unmatched,
     /// Maximum number of messages that are handled concurrently.
     pub concurrency: usize,
+    /// Whether that number is only the first, because the file has neither it nor `batch` (C-22).
+    pub finds_concurrency: bool,
     /// How messages are grouped into calls. `None` if each message has a separate call.
     pub batch: Option<BatchSettings>,
     /// How much longer the leases of its messages are because of `batch`. Zero if the source can
@@ -123,6 +126,7 @@ impl Subscription {
         };
         Self {
             concurrency: MOVE_CONCURRENCY,
+            finds_concurrency: false,
             batch: None,
             messages_rate: None,
             policy: Policy { budget: Budget::Unlimited, ..Policy::default() },
@@ -147,8 +151,7 @@ impl Subscription {
             [("at-least-once", Semantics::AtLeastOnce), ("deduplicated", Semantics::Deduplicated)];
         let orderings = [("none", Ordering::None), ("key", Ordering::Key)];
         let batch = read_batch(&table.table("batch"));
-        let default_concurrency =
-            DEFAULT_CONCURRENCY.max(batch.map_or(0, |batch| DEFAULT_BATCHES * batch.size));
+        let default_concurrency = START.max(batch.map_or(0, |batch| DEFAULT_BATCHES * batch.size));
         Some(Self {
             name: name.to_owned(),
             tenant: tenant.clone(),
@@ -157,6 +160,7 @@ impl Subscription {
             concurrency: table
                 .optional("concurrency", integer(1..=10_000))
                 .unwrap_or(default_concurrency),
+            finds_concurrency: batch.is_none() && !table.has("concurrency"),
             batch,
             lease_for_batches: Duration::ZERO, // set when the handlers are known
             messages_rate: table.optional("messages_rate", rate()),

@@ -38,6 +38,8 @@ pub struct Tenant {
     pub storage: u64,
     /// `monthly`: its quota, for all hosts together.
     pub monthly: Metered,
+    /// Whether these are the limits of a plan.
+    pub(crate) is_on_plan: bool,
 }
 
 impl Tenant {
@@ -45,6 +47,7 @@ impl Tenant {
         let limits = read_limits(table, Limits::default());
         let defaults = TenantLimits::default();
         Self {
+            is_on_plan: false,
             handler_defaults: Limits { concurrency: None, ..limits },
             limits: TenantLimits {
                 instances: limits.concurrency,

@@ -20,15 +20,14 @@ fn with(values: &[(&str, usize)]) -> String {
 
 #[test]
 fn the_lowest_limit_applies_and_each_lower_one_gets_a_warning() {
-    // The tenant's default limit is a quarter of `host.max_instances`, which is 512 by default. So
-    // it is 128. The default limit never exceeds 375, even with 2,000 instances. A subscription's
-    // default `concurrency` is 16.
+    // The tenant's default limit is three quarters of `host.max_instances`, which is 512 by default.
+    // So it is 384. The default limit never exceeds 1,125, even with 2,000 instances.
     for (values, max_messages, limited_by, warned) in [
-        (&[][..], 16, None, &[][..]),
+        (&[][..], 384, Some(TENANT), &[][..]),
         (&[(SUBSCRIPTION, 128)], 128, None, &[]),
         (&[(SUBSCRIPTION, 400), (TENANT, 400)], 400, None, &[]),
-        (&[(SUBSCRIPTION, 400)], 128, Some(TENANT), &[SUBSCRIPTION]),
-        (&[(SUBSCRIPTION, 400), (HOST, 2_000)], 375, Some(TENANT), &[SUBSCRIPTION]),
+        (&[(SUBSCRIPTION, 400)], 384, Some(TENANT), &[SUBSCRIPTION]),
+        (&[(SUBSCRIPTION, 2_000), (HOST, 2_000)], 1_125, Some(TENANT), &[SUBSCRIPTION]),
         (&[(SUBSCRIPTION, 400), (TENANT, 50)], 50, Some(TENANT), &[TENANT]),
         (&[(SUBSCRIPTION, 400), (TENANT, 400), (HOST, 64)], 64, Some(HOST), &[HOST]),
         (&[(SUBSCRIPTION, 400), (HANDLER, 8), (TENANT, 50)], 8, Some(HANDLER), &[HANDLER, TENANT]),
@@ -45,13 +44,36 @@ fn the_lowest_limit_applies_and_each_lower_one_gets_a_warning() {
 }
 
 #[test]
+fn only_a_subscription_without_concurrency_and_batch_finds_its_own() {
+    for (keys, finds) in [("", true), ("concurrency = 16", false), ("batch.size = 2", false)] {
+        let config = parse_valid(&with_subscription(keys));
+        assert_eq!(config.subscriptions[0].finds_concurrency, finds, "{keys}");
+    }
+}
+
+#[test]
+fn growing_leaves_the_tenants_other_subscriptions_their_calls() {
+    let spare = |other: &str, host: &str| {
+        let other = format!(
+            "[subscriptions.other]\nsource.embedded.queue = 'other'\nhandler = 'acme/orders'\n{other}"
+        );
+        parse_valid(&with_subscription(&format!("{other}\n[host]\n{host}"))).spare_calls()["acme"]
+    };
+
+    assert_eq!(spare("", ""), 384 - 16 - 16);
+    assert_eq!(spare("concurrency = 200", ""), 384 - 16 - 200);
+    assert_eq!(spare("concurrency = 384", ""), (384 - 16) / 4);
+    assert_eq!(spare("", "isolation = 'none'"), 128 - 16 - 16);
+}
+
+#[test]
 fn a_handlers_connections_limit_its_calls() {
     const GRANT: &str = "[tenants.acme.handlers.orders.grants.database]\nurl.env = 'URL'\n";
     const CONNECTIONS: &str = "tenants.acme.handlers.orders.grants.database.max_connections";
 
     for (subscription, grant, max_messages, limited_by, warned) in [
         ("", "", 10, Some(CONNECTIONS), None),
-        ("", "max_connections = 16", 16, None, None),
+        ("concurrency = 16", "max_connections = 16", 16, None, None),
         ("concurrency = 32", "", 10, Some(CONNECTIONS), Some(SUBSCRIPTION)),
         ("concurrency = 32", "max_connections = 20", 20, Some(CONNECTIONS), Some(CONNECTIONS)),
     ] {
@@ -83,7 +105,7 @@ fn the_smallest_tcp_rule_limits_a_handlers_calls() {
 #[test]
 fn the_warning_names_a_key_that_the_file_does_not_have() {
     let report = diagnostics(&with(&[(SUBSCRIPTION, 400)]));
-    let expected = format!("`{TENANT}` is 128 by default; set it to 400");
+    let expected = format!("`{TENANT}` is 384 by default; set it to 400");
     assert!(report.iter().any(|warning| warning.message.contains(&expected)), "{report}");
 }
 

@@ -214,7 +214,7 @@ fn only_a_handler_that_gets_every_message_limits_the_concurrency() {
         config.effective_concurrency(None)["orders"].max_messages
     };
     assert_eq!(max_messages(BOTH), 2);
-    assert_eq!(max_messages(&shipping_when("{ body.a = 1 }")), 16);
+    assert_eq!(max_messages(&shipping_when("{ body.a = 1 }")), 384);
 }
 
 #[test]

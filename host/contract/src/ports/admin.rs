@@ -12,6 +12,7 @@ use utoipa::ToSchema;
 
 use super::sink::PublishError;
 use crate::activity::{Activity, UnreadQueue};
+use crate::concurrency::FoundConcurrency;
 use crate::future::BoxFuture;
 use crate::health::Results;
 use crate::names::tenant_of;
@@ -107,6 +108,8 @@ pub struct SubscriptionStatus {
     pub results: Vec<Results>,
     /// The number of messages in progress.
     pub in_flight: usize,
+    /// `None` if the configuration fixes its `concurrency`.
+    pub concurrency: Option<FoundConcurrency>,
     /// How long the oldest of them has been in progress.
     pub oldest_in_progress: Option<Duration>,
     /// The oldest message that has gone back to its source, and hasn't been removed since.

@@ -194,6 +194,10 @@ pub trait Source: Send + Sync {
     /// source that buffers messages releases them, so that other hosts get them.
     fn set_paused(&self, _is_paused: bool) {}
 
+    /// Tells the source before a receive how many messages the pump may have in progress, if the pump
+    /// finds that number itself. A source whose broker pushes messages asks for about as many.
+    fn set_concurrency(&self, _messages: usize) {}
+
     /// The number of messages that the broker has pushed and no receive has returned yet. The
     /// source extends their leases.
     fn buffered(&self) -> usize {

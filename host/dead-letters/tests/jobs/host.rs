@@ -85,6 +85,7 @@ impl Host {
             },
             sinks: Sinks { dead_letter: Some(indexing_sink.clone()), ..Sinks::default() },
             limits: Vec::new(),
+            spare_calls: None,
             rate_limiters: Vec::new(),
             on_hold: None,
             retention: Arc::default(),

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::batch::check_length;
+use pumphouse_contract::concurrency::Trouble;
 use pumphouse_contract::copy::{for_handler, is_dead_letter};
 use pumphouse_contract::ports::{
     Batch, Call, Effects, Event, Handler, Invocation, ParentSpan, ProcessSpan, RunningCanary,
@@ -356,6 +357,9 @@ impl Caller {
         }
         if let Some(hold) = report.hold {
             self.start_hold(hold);
+        }
+        if report.hold.is_some() || report.trouble == Some(Trouble::Throttling) {
+            self.limits.record_throttling(started, report.hold.unwrap_or_default(), clock.mono());
         }
 
         let mut ending = if report.was_aborted {

@@ -21,12 +21,12 @@ use crate::linger::{Linger, SHORT_LINGER};
 /// Maximum number of queued settlements. If the queue is full, finished messages keep counting
 /// towards `concurrency`, so the subscription receives less.
 const MAX_QUEUED: usize = 1024;
-/// Maximum number of concurrent requests to the broker.
-const MAX_REQUESTS: usize = 8;
-
-/// Maximum number of concurrent requests if each can settle only one message. It is higher, because
-/// the network's delay would otherwise limit the rate.
-const MAX_SINGLE_REQUESTS: usize = 256;
+/// The concurrent requests to the broker have room for this many settlements. With fewer, the
+/// network's delay would limit the rate.
+const MAX_UNANSWERED: usize = 512;
+/// The bounds on the number of those requests.
+const MIN_REQUESTS: usize = 8;
+const MAX_REQUESTS: usize = 256;
 /// Delay before the first retry. Three tries then take more than a second: long enough to
 /// reconnect on a busy machine.
 const FIRST_RETRY_DELAY: Duration = Duration::from_millis(300);
@@ -129,9 +129,8 @@ struct Settler {
 impl Settler {
     /// Runs until the [`SettleQueue`] is stopped or dropped.
     async fn run(self: Arc<Self>, mut queue: mpsc::Receiver<Pending>) {
-        let has_batches = self.source.capabilities().settle_batch > 1;
-        let max_requests = if has_batches { MAX_REQUESTS } else { MAX_SINGLE_REQUESTS };
-        let requests = Arc::new(Semaphore::new(max_requests));
+        let max_requests = MAX_UNANSWERED / self.source.capabilities().settle_batch.max(1);
+        let requests = Arc::new(Semaphore::new(max_requests.clamp(MIN_REQUESTS, MAX_REQUESTS)));
 
         while let Some(first) = queue.recv().await {
             let batch = self.collect(first, &mut queue).await;

@@ -12,6 +12,7 @@
 //! A *binding* is one handler of a subscription. A *redriven* message is a dead letter that is
 //! given to its handler again, without a receive.
 
+pub(crate) mod concurrency;
 pub(crate) mod hold;
 pub(crate) mod memory;
 pub(crate) mod rate;
@@ -22,9 +23,12 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use futures_util::future::select_all;
+use pumphouse_contract::Mono;
 use pumphouse_contract::batch::{self, BatchSettings, messages_per_call};
+use pumphouse_contract::concurrency::START;
 use tokio::sync::OwnedSemaphorePermit;
 
+use self::concurrency::Concurrency;
 use self::memory::ReceivedMessages;
 use self::rate::{CallPermit, RateLimiter};
 use self::shared::SharedLimit;
@@ -89,11 +93,10 @@ impl Slot {
 
 /// The limits that apply to every message of a subscription. A receive reserves them.
 pub(crate) struct Limits {
-    /// The maximum number of messages in progress. It is the configured `concurrency`, or less if a
-    /// handler's own limit on concurrent calls allows fewer messages.
-    concurrency: usize,
-    /// The subscription's `concurrency`, as it is configured.
-    max_concurrency: usize,
+    /// The limit on messages in progress, within the handlers' own limits on concurrent calls.
+    pub(crate) concurrency: Concurrency,
+    /// The number of concurrent calls that the subscription's settings allow at its start.
+    first_max_calls: usize,
     batch: Option<BatchSettings>,
     /// The handler's limit if there is only one handler, and the tenant's. All subscriptions
     /// acquire a handler's limit before the tenant's, to avoid deadlocks.
@@ -112,6 +115,8 @@ pub(crate) struct BindingLimits {
     /// purpose. It might never get one, because receives can keep them all while they wait for
     /// messages.
     calls: Arc<SharedLimit>,
+    /// The most that the handler's limits allow for `calls`.
+    max_calls: usize,
     /// The handler's limit, if the subscription has several handlers. A receive can't reserve it,
     /// because it doesn't know which handlers its messages will need.
     handler: Option<Arc<SharedLimit>>,
@@ -125,10 +130,23 @@ impl BindingLimits {
         carryover: &Carryover,
     ) -> Self {
         let limits = [binding.handler.max_calls(), binding.grants.max_connections];
-        let max = limits.into_iter().flatten().fold(of_subscription.own_max_calls(), usize::min);
+        let max_calls = limits.into_iter().flatten().fold(usize::MAX, usize::min);
         let handler = if subscription.bindings.len() > 1 { binding.limit.clone() } else { None };
+        let max = max_calls.min(of_subscription.first_max_calls);
         let calls = carryover.call_limit_of(&binding.handler_name(), max);
-        Self { subscription: of_subscription, calls, handler }
+        Self { subscription: of_subscription, calls, max_calls, handler }
+    }
+
+    /// Follows a concurrency that the subscription has found.
+    pub(crate) fn set_concurrency(&self, messages: usize) {
+        self.calls.set_max(messages.min(self.max_calls));
+    }
+
+    /// Lowers a found concurrency, also for the messages that the host has already.
+    pub(crate) fn record_throttling(&self, started: Mono, hold: Duration, now: Mono) {
+        if let Some(found) = self.subscription.concurrency.record_throttling(started, hold, now) {
+            self.set_concurrency(found.limit);
+        }
     }
 
     /// Acquires the permits that a slot still needs for a call. Cancel-safe.
@@ -187,7 +205,7 @@ impl Limits {
         let all_apply = subscription.bindings.len() == 1 || !can_wait;
         let limiting =
             subscription.bindings.iter().filter(|it| all_apply || it.condition.is_empty());
-        let max_calls = limiting.filter_map(|binding| binding.handler.max_calls());
+        let max_calls = limiting.clone().filter_map(|binding| binding.handler.max_calls());
 
         let mut shared = subscription.limits.clone();
         if let [BindingSettings { limit: Some(limit), .. }] = &*subscription.bindings {
@@ -196,9 +214,19 @@ impl Limits {
 
         let batch = subscription.settings.batch;
         let max_messages = max_calls.map(|calls| calls.saturating_mul(messages_per_call(batch)));
+        let max_messages = max_messages.fold(usize::MAX, usize::min);
+        let concurrency = match &subscription.spare_calls {
+            None => Concurrency::fixed(max_messages.min(subscription.settings.concurrency)),
+            Some(spare) => {
+                // Further messages would only wait for a connection.
+                let connections = limiting.filter_map(|binding| binding.grants.max_connections);
+                let max = connections.map(|it| it.max(START)).fold(max_messages, usize::min);
+                Concurrency::up_to(max, spare.clone(), &*subscription.clock)
+            }
+        };
         Self {
-            concurrency: max_messages.fold(subscription.settings.concurrency, usize::min).max(1),
-            max_concurrency: subscription.settings.concurrency,
+            concurrency,
+            first_max_calls: batch::max_calls(batch, subscription.settings.concurrency),
             batch,
             shared,
             rate_limiters: subscription.rate_limiters.clone(),
@@ -221,25 +249,15 @@ impl Limits {
         self.messages_without_call.load(Relaxed) < MIN_MESSAGES_WITHOUT_CALL
     }
 
-    /// The maximum number of messages in progress, apart from the shared limits.
-    pub(crate) fn concurrency(&self) -> usize {
-        self.concurrency
-    }
-
     /// The maximum number of messages in progress.
     pub(crate) fn max_messages(&self) -> usize {
-        self.reserved().iter().map(|limit| limit.max()).fold(self.concurrency, usize::min)
+        self.reserved().iter().map(|limit| limit.max()).fold(self.concurrency.limit(), usize::min)
     }
 
-    /// The maximum number of concurrent calls.
+    /// The maximum number of concurrent calls, without those that the subscription may grow by.
     pub(crate) fn max_calls(&self) -> usize {
         let shared = self.shared.iter().map(|limit| limit.max());
-        shared.fold(self.own_max_calls().min(self.concurrency), usize::min)
-    }
-
-    /// The maximum number of concurrent calls that the subscription's own settings allow.
-    fn own_max_calls(&self) -> usize {
-        batch::max_calls(self.batch, self.max_concurrency)
+        shared.fold(self.first_max_calls.min(self.concurrency.limit()), usize::min)
     }
 
     /// The number of messages that this many calls can take.

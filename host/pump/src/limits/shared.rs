@@ -1,4 +1,4 @@
-//! A limit on concurrent calls that several subscriptions share.
+//! A limit on concurrent calls that several tasks share, and that can change.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
-/// The `concurrency` of a tenant or a handler, which several subscriptions share.
+/// A limit such as the `concurrency` of a tenant or a handler, which several subscriptions share.
 #[derive(Debug)]
 pub struct SharedLimit {
     permits: Arc<Semaphore>,
@@ -42,7 +42,9 @@ impl SharedLimit {
     pub fn set_max(&self, max: usize) {
         let max = max.clamp(1, Semaphore::MAX_PERMITS);
         let before = self.max.swap(max, Ordering::SeqCst);
-        self.permits.add_permits(max.saturating_sub(before));
+        if max > before {
+            self.permits.add_permits(max - before);
+        }
 
         let surplus = u32::try_from(before.saturating_sub(max)).unwrap_or(u32::MAX);
         // To lower the limit, take permits out of circulation as running calls return them.
@@ -67,6 +69,11 @@ impl SharedLimit {
 
     pub(crate) fn try_acquire(&self) -> Option<OwnedSemaphorePermit> {
         self.permits.clone().try_acquire_owned().ok()
+    }
+
+    /// The number of permits that nobody has.
+    pub(crate) fn available(&self) -> usize {
+        self.permits.available_permits()
     }
 
     /// Whether someone waits for a permit.
@@ -104,7 +111,7 @@ impl Drop for Waiting<'_> {
 }
 
 /// Waits for a permit of a semaphore that is never closed.
-pub(crate) async fn acquire(semaphore: &Arc<Semaphore>) -> OwnedSemaphorePermit {
+async fn acquire(semaphore: &Arc<Semaphore>) -> OwnedSemaphorePermit {
     match semaphore.clone().acquire_owned().await {
         Ok(permit) => permit,
         Err(_) => pending().await,

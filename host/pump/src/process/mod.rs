@@ -20,6 +20,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use parking_lot::Mutex;
+use pumphouse_contract::concurrency::Turn;
 use pumphouse_contract::message_memory::CountedBytes;
 use pumphouse_contract::ports::{Action, SettleFailure, Version};
 use pumphouse_contract::routing::{BindingState, Unmatched};
@@ -54,8 +56,13 @@ const MAX_EARLY_WAIT: Duration = Duration::from_millis(250);
 /// The delay before a failed removal is sent again.
 const REMOVAL_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Starts a task for each message of a receive.
-pub(crate) fn dispatch(context: &Arc<Context>, deliveries: Vec<Delivery>, slots: Vec<Slot>) {
+/// Starts a task for each message of a receive. `turn` has what their turns have in common.
+pub(crate) fn dispatch(
+    context: &Arc<Context>,
+    deliveries: Vec<Delivery>,
+    slots: Vec<Slot>,
+    turn: Turn,
+) {
     // A settlement waits briefly for others that are expected soon, so that they can share one
     // request to the broker. So announce all of them before any task starts.
     let expected: Vec<_> = deliveries.iter().map(|_| context.linger.expect_settlement()).collect();
@@ -69,7 +76,7 @@ pub(crate) fn dispatch(context: &Arc<Context>, deliveries: Vec<Delivery>, slots:
         let leased = Arc::new(context.leases.insert(delivery));
 
         // Boxed, because spawning would copy the large future several times.
-        context.tasks.spawn(Box::pin(run_task(context.clone(), leased, place, slot, guards)));
+        context.tasks.spawn(Box::pin(run_task(context.clone(), leased, place, slot, turn, guards)));
     }
 }
 
@@ -79,9 +86,11 @@ async fn run_task(
     leased: Arc<LeasedDelivery>,
     place: Option<Place>,
     mut slot: Slot,
+    turn: Turn,
     (expected_settlement, _memory): (ExpectedSettlement, CountedBytes),
 ) {
-    let _in_progress = context.progress.begin(leased.message(), context.now());
+    let began = context.now();
+    let _in_progress = context.progress.begin(leased.message(), began);
     let recall = Recall::new(context.name(), &context.signals, slice::from_ref(&leased));
     let mut waiter = Waiter { recall, slot: &mut slot };
 
@@ -91,12 +100,17 @@ async fn run_task(
         leased: &leased,
         incoming,
         expected_settlement,
+        turn: Mutex::new(turn),
         release_without_outcome: FirstTime::default(),
     };
     match place {
         Some(place) => processor.process_in_order(place, &mut waiter).await,
         None => _ = processor.process(&mut waiter).await,
     }
+
+    let now = context.now();
+    let turn = Turn { duration: now.since(began), ..processor.turn.into_inner() };
+    context.limits.concurrency.record(turn, now);
 }
 
 /// Processes one delivery. Its `process` methods return whether the broker has removed the message.
@@ -105,6 +119,7 @@ struct Processor<'a> {
     leased: &'a LeasedDelivery,
     incoming: Incoming<'a>,
     expected_settlement: ExpectedSettlement,
+    turn: Mutex<Turn>,
     release_without_outcome: FirstTime,
 }
 
@@ -208,7 +223,9 @@ impl Processor<'_> {
         if let Ok(decision) = binding.handle(attempt).await {
             let waited =
                 attempt.record.call.as_ref().map_or(Duration::ZERO, |call| call.report.waited);
-            self.context.linger.record_message(self.context.now().since(began), waited);
+            let took = self.context.now().since(began);
+            self.context.linger.record_message(took, waited);
+            attempt.record.add_to(&mut self.turn.lock(), took);
             return decision;
         }
 

@@ -14,13 +14,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use tokio::sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::context::Context;
 use crate::limits::memory::ExpectedMessages;
-use crate::limits::shared::acquire;
+use crate::limits::shared::SharedLimit;
 use crate::limits::{Limits, Slot};
 use crate::settings::BindingSettings;
 
@@ -50,8 +50,6 @@ pub(crate) struct Reservation {
 /// Reserves slots for receives, within the subscription's limits.
 pub(crate) struct Capacity {
     context: Arc<Context>,
-    /// One permit for each message that the subscription may process at the same time.
-    own: Arc<Semaphore>,
     max_batch: usize,
     /// Whether received messages can wait for a slot, because their leases can be extended.
     extends_lease: bool,
@@ -65,7 +63,6 @@ impl Capacity {
     pub(crate) fn new(context: Arc<Context>) -> Self {
         let capabilities = *context.capabilities();
         Self {
-            own: Arc::new(Semaphore::new(context.limits.concurrency())),
             context,
             // Receive one message at a time if a receive can return several with the same ordering
             // key. If we received several and the first was deferred, the others would have to go
@@ -84,11 +81,12 @@ impl Capacity {
 
     /// Takes up to this many free slots away from receives, until the permits are dropped.
     pub(crate) fn withhold(&self, slots: usize) -> Vec<OwnedSemaphorePermit> {
-        (0..slots).map_while(|_| self.own.clone().try_acquire_owned().ok()).collect()
+        (0..slots).map_while(|_| self.own().try_acquire()).collect()
     }
 
-    pub(crate) fn has_free_slot(&self) -> bool {
-        self.own.available_permits() > 0
+    /// Whether at most a quarter of the subscription's own slots is free.
+    pub(crate) fn has_few_free_slots(&self) -> bool {
+        self.own().available() * 4 <= self.own().max()
     }
 
     /// The maximum number of messages of one receive.
@@ -102,7 +100,7 @@ impl Capacity {
         let _collecting =
             if self.is_connecting() { None } else { Some(self.collect_lock.lock().await) };
 
-        let own = acquire(&self.own).await;
+        let own = self.own().acquire().await;
         let fitting = self.limits().memory.wait_for_room().await;
         let (room, room_lock) = self.wait_for_room().await;
         let allowed = self.limits().wait_for_rate().await;
@@ -192,13 +190,13 @@ impl Capacity {
     }
 
     async fn wait_for_slot(&self) -> Slot {
-        let own = acquire(&self.own).await;
+        let own = self.own().acquire().await;
         Slot::new(own, self.limits().reserve_shared().await)
     }
 
     fn add_free(&self, slots: &mut Vec<Slot>, max: usize) {
         while slots.len() < max
-            && let Ok(own) = self.own.clone().try_acquire_owned()
+            && let Some(own) = self.own().try_acquire()
             && let Some(shared) = self.limits().try_reserve_shared()
         {
             slots.push(Slot::new(own, shared));
@@ -247,6 +245,10 @@ impl Capacity {
         if !self.extends_lease && self.limits().are_wanted() {
             sleep(EMPTY_PAUSE).await;
         }
+    }
+
+    fn own(&self) -> &SharedLimit {
+        &self.limits().concurrency.slots
     }
 
     fn limits(&self) -> &Limits {

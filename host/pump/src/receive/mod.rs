@@ -13,8 +13,9 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_contract::concurrency::Turn;
 use pumphouse_contract::ports::{Event, ReceiveError, ReceiveRequest};
-use pumphouse_contract::{Backoff, Delivery, Jitter};
+use pumphouse_contract::{Backoff, Delivery, Jitter, Mono};
 use tokio::sync::{Mutex, MutexGuard, OwnedSemaphorePermit};
 use tokio::time::{sleep, timeout};
 
@@ -26,14 +27,12 @@ use crate::process::schedule;
 use crate::record::log;
 use crate::settings::Subscription;
 
-/// The usual maximum of concurrent receives, each of which has its own loop. It is enough to hide
-/// the broker's latency.
+/// The maximum of concurrent receives without a backlog. Each has its own loop.
 const USUAL_LOOPS: usize = 8;
-/// A pump with many slots needs more loops than usual. For example, 2,000 slots take 200 receives
-/// of ten messages to fill, so that pump gets 200 / 10 = 20 loops. That is enough if a call takes
-/// at least ten times as long as a receive.
-const BATCHES_PER_LOOP: usize = 10;
+/// With a backlog, each full receive adds a loop, up to this many. They hide the broker's latency.
 const MAX_LOOPS: usize = 64;
+/// A full receive shows a backlog only if it didn't have to wait longer than this.
+const MAX_BACKLOG_RECEIVE: Duration = Duration::from_millis(100);
 /// A rate limit also limits the concurrent receives, to the number of calls that may start within
 /// this time. For example, 50 calls per second allow about five receives.
 const RATE_WINDOW: Duration = Duration::from_millis(100);
@@ -84,32 +83,19 @@ impl Receiver {
         }
     }
 
-    /// The number of concurrent receives that the current limits need.
-    pub(crate) fn loops_needed(&self) -> usize {
-        self.loops_for(self.context.limits.max_messages())
-    }
-
-    /// The number of concurrent receives if a reload raises the tenant's limit far enough.
-    pub(crate) fn max_loops(&self) -> usize {
-        self.loops_for(self.context.limits.concurrency())
-    }
-
-    /// The number of concurrent receives for this many slots. A low rate limit reduces it. Each
-    /// receive asks for as many messages as the rate allows, without regard to other open receives,
-    /// so many of them together would fetch too much.
-    fn loops_for(&self, slots: usize) -> usize {
-        let batches = slots.div_ceil(self.capacity.max_batch());
-        let max = (batches / BATCHES_PER_LOOP).clamp(USUAL_LOOPS, MAX_LOOPS);
-        batches.clamp(1, max.min(self.context.limits.calls_within(RATE_WINDOW)))
+    /// How many loops should run after a receive has returned messages. A low rate limit reduces
+    /// that number. Each receive asks for as many messages as the rate allows, without regard to
+    /// other open receives, so many of them together would fetch too much.
+    pub(crate) fn loops_needed(&self, running: usize) -> usize {
+        let Context { limits, linger, .. } = &*self.context;
+        let max = if linger.was_last_receive_full() { running + 1 } else { 0 };
+        let max = max.clamp(USUAL_LOOPS, MAX_LOOPS).min(limits.calls_within(RATE_WINDOW));
+        limits.max_messages().div_ceil(self.capacity.max_batch()).min(max).max(1)
     }
 
     /// Takes up to this many free slots away from receives, until the permits are dropped.
     pub(crate) fn withhold(&self, slots: usize) -> Vec<OwnedSemaphorePermit> {
         self.capacity.withhold(slots)
-    }
-
-    pub(crate) fn has_free_slot(&self) -> bool {
-        self.capacity.has_free_slot()
     }
 
     /// Waits until the handler can start messages, and reserves slots for them. Returns `None` at
@@ -182,11 +168,12 @@ impl Receiver {
     }
 
     /// Receives once. A shutdown doesn't cancel the request, because messages that the broker is
-    /// already sending would then stay hidden until their leases end.
+    /// already sending would then stay hidden until their leases end. Also returns what the
+    /// messages' turns have in common.
     pub(crate) async fn receive(
         &self,
         permit: &mut ReceivePermit<'_>,
-    ) -> Result<Vec<Delivery>, ReceiveError> {
+    ) -> Result<(Vec<Delivery>, Turn), ReceiveError> {
         let Context { subscription, limits, receives, health, .. } = &*self.context;
         let Subscription { source, source_name, settings, observer, clock, .. } = &**subscription;
         let slots = &mut permit.reservation.slots;
@@ -194,7 +181,8 @@ impl Receiver {
         let request = ReceiveRequest { max: slots.len(), wait, lease: self.lease_length() };
 
         let _open = receives.open();
-        let started = clock.mono();
+        let (started, had_few_slots) = (clock.mono(), self.capacity.has_few_free_slots());
+        self.follow_concurrency(started);
         let receive = timeout(wait + settings.receive_margin, source.receive(request));
         let result = self.capacity.run_receive(slots, receive).await.unwrap_or_else(|_| {
             observer.record(Event::ReceiveTimedOut);
@@ -210,22 +198,25 @@ impl Receiver {
         self.context.linger.record_receive(request.max, deliveries.len());
         observer.record(Event::Received { messages: deliveries.len(), took });
         health.receive_succeeded(deliveries.len(), clock.mono());
-        Ok(deliveries)
+
+        let lacks_slots = had_few_slots || self.capacity.has_few_free_slots();
+        let has_backlog =
+            lacks_slots && deliveries.len() >= request.max && took < MAX_BACKLOG_RECEIVE;
+        Ok((deliveries, Turn { requested_at: started.0, has_backlog, ..Turn::default() }))
     }
 
-    /// Ends a receive whose messages are dispatched. Wakes the idle receives, because the source
-    /// may have more.
-    pub(crate) fn finish(&self, permit: ReceivePermit<'_>) {
-        drop(permit.reservation);
-        self.context.receives.notify_found_messages();
+    /// Passes a found concurrency on. A lower one is passed on only now, when no more messages than
+    /// that are left, so that none has to wait for its call.
+    fn follow_concurrency(&self, now: Mono) {
+        let Context { limits, bindings, subscription, .. } = &*self.context;
+        let Some(found) = limits.concurrency.pass_time(now) else { return };
+        subscription.source.set_concurrency(found.limit);
+        bindings.iter().for_each(|it| it.limits().set_concurrency(found.limit));
     }
 
-    /// Waits after an empty receive, until another one is useful or the pump stops.
-    pub(crate) async fn wait_until_needed(&self) {
+    /// Waits after an empty receive, if other subscriptions need the slots that it has kept.
+    pub(crate) async fn yield_to_others(&self) {
         self.capacity.yield_to_others().await;
-
-        let needed = self.context.receives.wait_until_needed();
-        self.context.signals.stop_receiving.run_until_cancelled(needed).await;
     }
 
     /// Reports a failed receive, and waits before the next one. Frees the slots first, but lets no

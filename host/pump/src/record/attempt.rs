@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::activity::PublishedMessage;
+use pumphouse_contract::concurrency::Turn;
 use pumphouse_contract::ports::Version;
 use pumphouse_contract::{CallReport, Fault, Mono, Outcome};
 use tracing::Span;
@@ -86,6 +87,15 @@ impl<'a> AttemptRecord<'a> {
     /// The version whose call has led to the decision. `None` if there was no call.
     pub(crate) fn called_version(&self) -> Option<&Arc<dyn Version>> {
         self.call.as_ref().and(self.version.as_ref())
+    }
+
+    /// Adds an attempt that took this long to its message's turn.
+    pub(crate) fn add_to(&self, turn: &mut Turn, took: Duration) {
+        let Some(call) = &self.call else { return };
+        let CallReport { result, waited, trouble, .. } = &call.report;
+        turn.waited = turn.waited.saturating_add(*waited);
+        turn.call += took.saturating_sub(*waited);
+        turn.has_failed |= trouble.is_some() || matches!(result, Err(_) | Ok(Outcome::Defer(_)));
     }
 
     /// The fields of log lines about the attempt.

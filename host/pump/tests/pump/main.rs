@@ -10,6 +10,7 @@ mod batches;
 mod binding;
 mod canary;
 mod capacity;
+mod concurrency;
 mod counts_once;
 mod effects;
 mod handover;

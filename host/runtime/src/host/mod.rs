@@ -30,7 +30,7 @@ use crate::services::Services;
 use crate::state_folder::lock::StateLock;
 use crate::subscriptions::subscription::SubscriptionState;
 use crate::tasks::removal::TenantRemoval;
-use crate::tasks::{cluster, concurrency, handlers, judge, logs, metering, usage};
+use crate::tasks::{cluster, handlers, judge, logs, metering, usage};
 use crate::timeline;
 
 /// How often to check that the state directory is still in place.
@@ -102,7 +102,6 @@ impl Host {
         // host begins to stop.
         let closing = &registry.closing;
         tasks.spawn(until(closing, handlers::follow_files(registry.clone())));
-        tasks.spawn(until(closing, concurrency::watch(registry.clone())));
         tasks.spawn(until(closing, removal.clone().run()));
 
         tracing::info!(

@@ -45,12 +45,6 @@ pub(crate) fn own_report(services: &Services, tenant: Option<&str>) -> HostRepor
         subscription.messages_per_second = services.timeline.rate(name);
         subscription.embedded_depth = depths.get(name).copied();
     }
-    for state in registry.all_of(tenant) {
-        if let Some(subscription) = report.subscriptions.get_mut(state.name()) {
-            subscription.needs_more_concurrency =
-                state.concurrency_samples.needs_more_concurrency();
-        }
-    }
     for (name, handler) in &mut report.handlers {
         if let Some(uploads) = services.handler(name).and_then(|it| it.uploads.clone()) {
             uploads.add_to_report(handler);

@@ -10,7 +10,6 @@ pub(crate) mod membership;
 pub(crate) mod mover;
 pub(crate) mod pauses;
 pub(crate) mod registry;
-mod samples;
 mod starter;
 pub(crate) mod subscription;
 pub(crate) mod validation;

@@ -12,8 +12,6 @@ use pumphouse_contract::ports::{BindingStatus, Condition, Depth, SubscriptionSta
 use pumphouse_pump::{Handover, Pump, Stopped, Subscription};
 use tokio_util::sync::CancellationToken;
 
-use super::samples::ConcurrencySamples;
-
 /// Whether the subscription's pump runs, or why it doesn't.
 enum PumpState {
     /// Not started yet. Contains the problem, if there is one.
@@ -43,7 +41,6 @@ pub(crate) struct SubscriptionState {
     pub(crate) retention: Arc<Mutex<Option<Duration>>>,
     /// The last measured depth of a source that isn't embedded.
     source_depth: Mutex<Option<u64>>,
-    pub(crate) concurrency_samples: ConcurrencySamples,
     /// Only changed while `pump_state` is locked.
     is_paused: AtomicBool,
     /// Whether the subscription hasn't started only because its handlers are still being loaded.
@@ -75,7 +72,6 @@ impl SubscriptionState {
             warnings: Mutex::default(),
             retention: Arc::default(),
             source_depth: Mutex::default(),
-            concurrency_samples: ConcurrencySamples::default(),
             is_paused: AtomicBool::new(false),
             waits_for_loading: AtomicBool::new(false),
             held_until: Mutex::default(),

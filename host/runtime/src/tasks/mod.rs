@@ -1,7 +1,6 @@
 //! Work that a host repeats in the background. `host/mod.rs` starts and stops it.
 
 pub(crate) mod cluster;
-pub(crate) mod concurrency;
 mod handler_removal;
 pub(crate) mod handlers;
 pub(crate) mod judge;

@@ -51,7 +51,7 @@ pub use component::{Fingerprint, read_component};
 pub use errors::{CompilerFailure, ComponentError, DeployError, SandboxError};
 pub use handler::{LoadedHandler, LoadedVersion, PreparedVersion};
 pub use identity::{NO_GOOGLE_IAM, NO_STS};
-pub use os::{ProcessorTimes, check_system_limits, host_memory, raise_open_files};
+pub use os::{check_system_limits, host_memory, raise_open_files};
 pub use sandbox::Sandbox;
 pub use settings::{
     CompileWorker, Grants, HandlerSpec, InstancePolicy, Limits, SandboxSettings, SecretText,

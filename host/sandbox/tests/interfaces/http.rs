@@ -14,6 +14,7 @@ use axum::extract::Request;
 use axum::http::HeaderMap;
 use axum::response::Redirect;
 use axum::routing::any;
+use pumphouse_contract::concurrency::Trouble;
 use pumphouse_contract::ports::{Handler, Invocation};
 use pumphouse_contract::{CallReport, FaultKind, Message};
 use pumphouse_sandbox::{
@@ -446,8 +447,12 @@ async fn failing_servers_are_listed_without_paths_and_secrets() {
     spec.grants.secrets = [("server".to_owned(), SecretText::new("LocalHost"))].into();
     let handler = common::shared().load(spec).await.unwrap();
 
-    for server in [busy, busy, broken, working] {
-        run(&handler, &plan(&server.to_string(), r#","path":"/private?key=private""#)).await;
+    let (throttling, failure) = (Some(Trouble::Throttling), Some(Trouble::Failure));
+    for (server, trouble) in
+        [(busy, throttling), (busy, throttling), (broken, failure), (working, None)]
+    {
+        let plan = plan(&server.to_string(), r#","path":"/private?key=private""#);
+        assert_eq!(call(&handler, &plan).await.trouble, trouble);
     }
     run(&handler, &plan("LocalHost:1", "")).await;
 

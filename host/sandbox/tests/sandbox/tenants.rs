@@ -264,6 +264,7 @@ async fn pump(
         routing: Routing::default(),
         sinks: Sinks::default(),
         limits: Vec::new(),
+        spare_calls: None,
         rate_limiters: Vec::new(),
         on_hold: None,
         retention: Arc::default(),

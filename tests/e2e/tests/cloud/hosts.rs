@@ -105,9 +105,9 @@ fn any_host_shows_the_status_of_all_hosts_on_postgres() {
         assert!(run(&a, command, &[]).contains("apply to each host"), "{command}");
     }
 
-    // Give `b` a configuration whose text differs from that of `a`. The added line only states the
-    // default concurrency, so the reload restarts nothing.
-    b.configure(&cluster.config(&format!("{LOCAL}concurrency = 16")));
+    // Give `b` a configuration whose text differs from that of `a`. The added line only states a
+    // default, so the reload restarts nothing.
+    b.configure(&cluster.config(&format!("{LOCAL}paused = false")));
     let differs = format!(":{}  its configuration differs", b.port());
     host_a.wait_until(TIMEOUT, &differs, || run(&a, "status", &[]).contains(&differs));
 

@@ -55,6 +55,7 @@ fn main() -> std::process::ExitCode {
             deploy::changes::TESTS,
             operate::commands::TESTS,
             deploy::components::TESTS,
+            operate::concurrency::TESTS,
             operate::configuration::TESTS,
             dead_letters::redrive::TESTS,
             dead_letters::store_queues::TESTS,

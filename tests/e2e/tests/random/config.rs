@@ -106,7 +106,7 @@ impl File<'_> {
         }
         let calls = if self.revision.has_tiny_quota { 1 } else { 1_000_000_000 };
         self.add(format!("monthly.calls = {calls}"));
-        self.add_limit("concurrency", &[MAX_CONCURRENCY, 16, 16, 8, 4, 2, 1]);
+        self.add_limit("concurrency", &[MAX_CONCURRENCY, MAX_CONCURRENCY, 16, 8, 4, 2, 1]);
         self.add_limit("max_running", &[4, 2, 1]);
         if !self.plan.is_large() && self.random.random_bool(0.25) {
             self.add_limit("messages_rate", &[200, 80]);
@@ -215,7 +215,11 @@ impl File<'_> {
         if !features.uses_store_queue {
             self.add(format!("dead_letter.{}", self.broker.destination(Queue::DeadLetters)));
         }
-        let concurrency = self.add_limit("concurrency", &[MAX_CONCURRENCY, 16, 16, 8, 4, 1]);
+        // Without `concurrency`, the subscription finds its own, up to its tenant's.
+        let mut concurrency = MAX_CONCURRENCY;
+        if self.random.random_bool(0.6) {
+            concurrency = self.add_limit("concurrency", &[MAX_CONCURRENCY, 16, 16, 8, 4, 1]);
+        }
         if features.has_batches {
             self.add_limit("batch.size", &[10, 5, 2].map(|size| concurrency.min(size)));
             let wait = one_of(&mut self.random, &["0s", "20ms", "200ms"]);

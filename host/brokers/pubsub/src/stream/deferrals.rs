@@ -23,6 +23,10 @@ impl Deferrals {
         Self { max_messages, ends: BinaryHeap::new(), largest: 0 }
     }
 
+    pub(super) fn set_max(&mut self, max_messages: usize) {
+        self.max_messages = max_messages;
+    }
+
     pub(super) fn note_size(&mut self, bytes: usize) {
         self.largest = self.largest.max(bytes);
     }

@@ -73,6 +73,8 @@ enum StreamStatus {
 
 struct StreamState {
     backlog: Backlog,
+    /// The maximum number of messages that the service should have outstanding.
+    max_outstanding: usize,
     deferrals: Deferrals,
     /// How long the host's last receive was willing to wait.
     receive_wait: Duration,
@@ -86,8 +88,6 @@ struct Stream {
     settler: Settler,
     /// Lets the service transfer the state of a lost stream to the next one.
     client_id: String,
-    /// The maximum number of messages that the service should have outstanding.
-    max_outstanding: usize,
     /// The lease of pushed messages.
     lease: Duration,
     /// The lease of pulled messages, which is the subscription's acknowledgement deadline.
@@ -143,7 +143,6 @@ impl Stream {
         let max_outstanding = spec.concurrency.max(1);
         Self {
             client_id: format!("pumphouse-{:016x}", rand::random::<u64>()),
-            max_outstanding,
             lease,
             pull_lease,
             min_remaining: spec.lease.saturating_add(settler.pubsub.timeouts.settle),
@@ -153,6 +152,7 @@ impl Stream {
                     spec.ordered,
                     settler.pubsub.message_memory.add_holder(),
                 ),
+                max_outstanding,
                 deferrals: Deferrals::new(max_outstanding),
                 receive_wait: Duration::ZERO,
                 status: StreamStatus::Opening,
@@ -411,6 +411,17 @@ impl Source for StreamSource {
 
     fn set_paused(&self, is_paused: bool) {
         if is_paused { self.stream.stop(StreamStatus::Paused) } else { self.stream.resume() }
+    }
+
+    /// Another limit needs another stream, so it changes only in large steps.
+    fn set_concurrency(&self, messages: usize) {
+        let mut state = self.stream.state.lock();
+        if messages > state.max_outstanding || messages * 2 < state.max_outstanding {
+            state.max_outstanding = messages.next_power_of_two();
+            state.deferrals.set_max(messages.next_power_of_two());
+            drop(state);
+            self.stream.changed.notify_waiters();
+        }
     }
 
     fn buffered(&self) -> usize {

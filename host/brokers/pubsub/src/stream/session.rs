@@ -143,7 +143,7 @@ impl Stream {
             let (room, wait, is_connected) = {
                 let state = self.state.lock();
                 let is_connected = state.status == StreamStatus::Connected;
-                (state.backlog.room(self.max_outstanding), state.receive_wait, is_connected)
+                (state.backlog.room(state.max_outstanding), state.receive_wait, is_connected)
             };
             if room == 0 {
                 // After a failure, the buffer delivers nothing until the service has answered.
@@ -175,13 +175,16 @@ impl Stream {
         Ok(())
     }
 
-    /// Reads one stream. Succeeds if we have ended it, and fails if the service has.
+    /// Reads one stream, until it is clogged or needs another limit. Succeeds if we have ended it, and
+    /// fails if the service has.
     async fn stream_until_clogged(&self, stop: &CancellationToken) -> Result<(), CallError> {
         let (receiver, end) = (self.settler.pubsub.receivers.choose(), stop.child_token());
+        let limit = self.state.lock().max_outstanding;
         let end_if_clogged = async {
             loop {
                 let changed = self.changed.notified();
-                if stop.is_cancelled() || self.is_deferring(CLOGGED_DIVISOR) {
+                let has_new_limit = self.state.lock().max_outstanding != limit;
+                if stop.is_cancelled() || has_new_limit || self.is_deferring(CLOGGED_DIVISOR) {
                     break;
                 }
                 changed.await;
@@ -253,13 +256,14 @@ impl Stream {
     }
 
     fn initial_request(&self) -> StreamingPullRequest {
-        let max_bytes = self.state.lock().backlog.choose_stream_limit();
+        let mut state = self.state.lock();
+        let max_bytes = state.backlog.choose_stream_limit();
         StreamingPullRequest {
             subscription: self.name().to_owned(),
             stream_ack_deadline_seconds: saturating_i32(self.lease.as_secs()),
             client_id: self.client_id.clone(),
             // Google's emulator ignores this limit, so the buffer has its own limit too.
-            max_outstanding_messages: i64::try_from(self.max_outstanding).unwrap_or(i64::MAX),
+            max_outstanding_messages: i64::try_from(state.max_outstanding).unwrap_or(i64::MAX),
             max_outstanding_bytes: i64::try_from(max_bytes).unwrap_or(i64::MAX),
             ..StreamingPullRequest::default()
         }

@@ -262,7 +262,8 @@ fn subscriptions(entries: &[Subscription], with_problems: bool) -> String {
     let rows: Vec<_> = entries.iter().flat_map(subscription_rows).collect();
     let mut table = table(&columns, &rows);
 
-    let notes: Vec<_> = entries.iter().filter_map(lower_limit_note).collect();
+    let notes = entries.iter().filter_map(Subscription::explain_concurrency);
+    let notes = Vec::from_iter(notes.map(|note| escape(&note)));
     if !notes.is_empty() {
         table = format!("{table}\n\n{}", notes.join("\n"));
     }
@@ -309,12 +310,6 @@ fn subscription_rows(subscription: &Subscription) -> Vec<Vec<String>> {
         rows.push(vec![format!("  ({unmatched} unmatched)")]);
     }
     rows
-}
-
-/// Names the limit that is lower than the subscription's own `concurrency`, if there is one.
-fn lower_limit_note(subscription: &Subscription) -> Option<String> {
-    let (key, calls) = (subscription.concurrency_limited_by.as_ref()?, subscription.concurrency?);
-    Some(escape(&format!("{key} limits the concurrency of {} to {calls}", subscription.name)))
 }
 
 fn show_unfinished(subscriptions: &[Subscription]) {

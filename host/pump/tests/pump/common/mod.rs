@@ -236,6 +236,7 @@ pub fn setup(capabilities: Capabilities, concurrency: usize, handler: FakeHandle
         routing: Routing::default(),
         sinks: Sinks { dead_letter: Some(dead_letter.clone()), ..Sinks::default() },
         limits: Vec::new(),
+        spare_calls: None,
         rate_limiters: Vec::new(),
         on_hold: None,
         retention: Arc::default(),

@@ -260,6 +260,7 @@ impl Call {
             log.warn_if_commit_is_undone();
         }
         report.has_write_after_commit = log.has_write_after_commit();
+        report.trouble = log.trouble();
         report.usage.bytes_in += batch.iter().map(invocation_size).sum::<u64>();
         let text_bytes: usize = report.outcomes().iter().map(Outcome::text_bytes).sum();
         report.usage.bytes_out += text_bytes as u64;

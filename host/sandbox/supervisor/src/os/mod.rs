@@ -3,7 +3,6 @@
 mod limits;
 mod memory;
 mod process_id;
-mod processors;
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -12,7 +11,6 @@ pub use limits::{check_system_limits, raise_open_files};
 pub use memory::host_memory;
 pub(crate) use memory::machine_memory;
 pub(crate) use process_id::ProcessId;
-pub use processors::ProcessorTimes;
 
 /// The path of the running program. Only on Linux does it lead to the same program after its file
 /// was replaced. Empty if the system doesn't know it.

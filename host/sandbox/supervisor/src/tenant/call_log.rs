@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
 use pumphouse_contract::activity::{FailedRequest, MAX_FAILED_REQUESTS};
+use pumphouse_contract::concurrency::Trouble;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::{Batch, Effects, Invocation};
@@ -148,6 +149,7 @@ pub(crate) struct CallLog {
     has_commit: AtomicBool,
     has_write_after_commit: AtomicBool,
     last_server_failure: Mutex<Option<String>>,
+    trouble: Mutex<Option<Trouble>>,
 }
 
 impl CallLog {
@@ -177,6 +179,8 @@ impl CallLog {
                 if let Some(detail) = failed_requests::describe(&server, failure) {
                     self.version.failed_requests.record(false, detail.clone(), now());
                     *self.last_server_failure.lock() = Some(detail);
+                    let mut worst = self.trouble.lock();
+                    *worst = worst.max(Some(failed_requests::as_trouble(failure)));
                 }
             }
             LogEntry::BackgroundFailure(error) => self.version.report_as(Author::Handler, &error),
@@ -207,6 +211,7 @@ impl CallLog {
             has_commit: false.into(),
             has_write_after_commit: false.into(),
             last_server_failure: Mutex::default(),
+            trouble: Mutex::default(),
         }
     }
 
@@ -243,6 +248,10 @@ impl CallLog {
         let line = self.to_line(LogLevel::Warn, escape(&fault.detail, MAX_LINE_BYTES));
         let backtrace = fault.frames_to_show().to_vec();
         self.keep(LogLine { fault: Some(fault.kind.label()), backtrace, ..line });
+    }
+
+    pub(crate) fn trouble(&self) -> Option<Trouble> {
+        *self.trouble.lock()
     }
 
     pub(crate) fn has_write_after_commit(&self) -> bool {

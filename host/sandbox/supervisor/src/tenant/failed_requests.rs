@@ -7,6 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::activity::{FailedRequest, MAX_FAILED_REQUESTS};
+use pumphouse_contract::concurrency::Trouble;
 use pumphouse_protocol::common::escape;
 use pumphouse_protocol::network::ServerFailure;
 
@@ -60,6 +61,14 @@ pub(super) fn describe(server: &str, failure: ServerFailure) -> Option<String> {
         ServerFailure::Status(status @ 500..=599) => format!("{server} answered {status}"),
         ServerFailure::Status(_) => return None,
     })
+}
+
+pub(super) fn as_trouble(failure: ServerFailure) -> Trouble {
+    if matches!(failure, ServerFailure::Status(429)) {
+        Trouble::Throttling
+    } else {
+        Trouble::Failure
+    }
 }
 
 #[cfg(test)]

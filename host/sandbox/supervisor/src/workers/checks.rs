@@ -378,6 +378,7 @@ pub fn check_answer(answer: Answer, messages: usize, elapsed: Duration) -> Batch
         hold,
         was_aborted: false,
         has_write_after_commit: false,
+        trouble: None,
     }
 }
 

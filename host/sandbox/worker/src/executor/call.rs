@@ -159,6 +159,7 @@ fn report(
         hold: guest.hold,
         was_aborted: false,
         has_write_after_commit: false,
+        trouble: None,
     }
 }
 

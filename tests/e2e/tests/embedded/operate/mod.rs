@@ -1,6 +1,7 @@
 //! Starts, reloads, stops and upgrades of a host.
 
 pub(crate) mod commands;
+pub(crate) mod concurrency;
 pub(crate) mod configuration;
 pub(crate) mod disk;
 pub(crate) mod handler_lists;

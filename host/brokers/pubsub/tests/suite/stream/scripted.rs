@@ -8,7 +8,7 @@ use pumphouse_pubsub::SourceSpec;
 use pumphouse_test_support::within_a_minute;
 use tonic::Code;
 
-use super::server::{End, Script, ScriptedServer};
+use super::server::{Call, End, Script, ScriptedServer};
 use super::{Reader, S, text, texts};
 
 const NOW: Duration = Duration::ZERO;
@@ -50,6 +50,28 @@ async fn buffering_needs_no_extra_calls() {
     assert!(server.sent().iter().all(|(_, count)| *count == 1));
     assert_eq!(server.modified(), vec![], "C-6: no call per delivery beyond the acknowledgement");
     assert_eq!(reader.source.buffered(), 0);
+}
+
+#[tokio::test]
+async fn c_22_a_stream_follows_the_concurrency_in_large_steps() {
+    let (server, reader) = start(|_| {}).await;
+    server.publish("", &["before"]);
+    let in_progress = reader.receive(1).await.unwrap();
+
+    for (messages, streams) in [(100, 2), (70, 2), (128, 2), (20, 3)] {
+        reader.source.set_concurrency(messages);
+        server.wait_until("another stream", |server| server.streams() == streams).await;
+    }
+    server.publish("", &["after"]);
+    expect_and_ack(&reader, &["after"]).await;
+    reader.ack(in_progress).await;
+
+    let limits = server.calls().into_iter().filter_map(|call| match call {
+        Call::Stream(_, _, max_outstanding) => Some(max_outstanding),
+        _ => None,
+    });
+    assert_eq!(Vec::from_iter(limits), [16, 128, 32]);
+    assert_eq!((server.count("before"), server.unacked().len()), (1, 0));
 }
 
 #[tokio::test]
