@@ -36,10 +36,11 @@ mod http;
 mod json;
 mod openapi;
 mod ports;
+mod publishing;
 mod routes;
 mod server;
 
-pub use endpoints::dead_letters::JsonDeadLetter;
+pub use endpoints::dead_letters::{JsonDeadLetter, JsonDeadLetters, MAX_READ_IDS};
 pub use endpoints::logs::{LogEntry, LogPage};
 pub use endpoints::removal::SignupRequest;
 pub use endpoints::sign_in::NewSignInCode;
@@ -52,4 +53,5 @@ pub use http::tls::{Tls, TlsError};
 pub use http::{CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT};
 pub use json::*;
 pub use ports::*;
+pub use publishing::{MAX_BATCH_MESSAGES, PublishedBatch};
 pub use server::{serve, serve_metrics};

@@ -5,6 +5,7 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use futures_util::{FutureExt, StreamExt, stream};
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
@@ -116,6 +117,24 @@ impl DeadLetters for DeadLetterService {
         Box::pin(async {
             let in_memory = self.context.overflow.lock().get(&id).cloned();
             if in_memory.is_some() { Ok(in_memory) } else { self.context.index.get(id).await }
+        })
+    }
+
+    fn get_first(
+        &self,
+        ids: Vec<String>,
+        max_bytes: usize,
+    ) -> StoreResult<'_, Vec<Option<DeadLetter>>> {
+        Box::pin(async move {
+            let sizes = self.context.index.message_sizes(ids.clone()).await?;
+            let mut bytes = 0;
+            let fitting = sizes.into_iter().take_while(|size| {
+                // An unknown size may be that of a message in memory, or belong to a message's id.
+                bytes += if *size == 0 { max_bytes } else { *size };
+                bytes <= max_bytes
+            });
+            let ids = ids.into_iter().take(fitting.count().max(1));
+            try_join_all(ids.map(|id| self.get(id))).await
         })
     }
 

@@ -179,6 +179,19 @@ impl DeadLetters for TenantView {
         })
     }
 
+    fn get_first(
+        &self,
+        ids: Vec<String>,
+        max_bytes: usize,
+    ) -> StoreResult<'_, Vec<Option<DeadLetter>>> {
+        Box::pin(async move {
+            let letters = self.all.dead_letters.get_first(ids, max_bytes).await?;
+            let owner = self.owner(&self.tenant);
+            let owned = |letter: Option<DeadLetter>| letter.filter(|it| owner.owns(&it.entry));
+            Ok(letters.into_iter().map(owned).collect())
+        })
+    }
+
     fn start(&self, request: JobRequest) -> StoreResult<'_, Option<String>> {
         self.all.dead_letters.start(JobRequest { filter: self.restrict(request.filter), ..request })
     }

@@ -19,6 +19,11 @@ use crate::http::CONNECTION_TIMEOUT;
 use crate::http::response::{ApiError, ApiResult, json_response, page_size};
 use crate::json::{JsonMessage, Problem};
 
+/// The most dead letters that one request returns with their messages.
+pub const MAX_READ_IDS: usize = 500;
+/// Only a single message can make such a response larger.
+const MAX_READ_BYTES: usize = 2 << 20;
+
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -80,6 +85,22 @@ pub struct JsonDeadLetter {
     pub message: JsonMessage,
 }
 
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct ReadQuery {
+    /// Ids of dead letters, separated by commas.
+    ids: String,
+}
+
+/// Dead letters with their messages.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct JsonDeadLetters {
+    /// In the order of the ids. The list has at least one, and ends after 500, or after about 2 MiB.
+    /// Ask again for the rest.
+    pub dead_letters: Vec<JsonDeadLetter>,
+}
+
 /// Groups the dead letters by handler and cause
 #[utoipa::path(get, path = "/v1/dead-letters/summary", params(ListQuery),
     responses((status = OK, description = "The largest groups", body = Summary), Problem))]
@@ -116,10 +137,33 @@ pub(crate) async fn list_dead_letters(
     params(("id" = String, Path, description = "The id of the dead letter, or of its original message")),
     responses((status = OK, description = "The dead letter", body = JsonDeadLetter), Problem))]
 pub(crate) async fn get_dead_letter(caller: Caller, Path(id): Path<String>) -> ApiResult {
+    let letter = in_time(caller.ports(Role::Read)?.dead_letters.get(id.clone())).await?;
+    Ok(json_response(StatusCode::OK, to_json(&caller, &id, letter)?))
+}
+
+/// Returns several dead letters with their messages
+#[utoipa::path(get, path = "/v1/dead-letters/messages", params(ReadQuery),
+    responses((status = OK, description = "The first of them", body = JsonDeadLetters), Problem))]
+pub(crate) async fn read_dead_letters(
+    caller: Caller,
+    query: Result<Query<ReadQuery>, QueryRejection>,
+) -> ApiResult {
     let ports = caller.ports(Role::Read)?;
-    let Some(DeadLetter { entry, message, .. }) =
-        in_time(ports.dead_letters.get(id.clone())).await?
-    else {
+    let Query(ReadQuery { ids }) = query?;
+    let ids = Vec::from_iter(ids.split(',').take(MAX_READ_IDS).map(str::to_owned));
+    let letters = in_time(ports.dead_letters.get_first(ids.clone(), MAX_READ_BYTES)).await?;
+
+    // The next request reports an unknown id, after the client has got those before it.
+    let known = letters.iter().take_while(|letter| letter.is_some()).count();
+    let letters = ids.iter().zip(letters).take(known.max(1));
+    let dead_letters =
+        letters.map(|(id, it)| to_json(&caller, id, it)).collect::<ApiResult<_>>()?;
+    Ok(json_response(StatusCode::OK, JsonDeadLetters { dead_letters }))
+}
+
+/// Also records in the audit log that the caller has read the dead letter.
+fn to_json(caller: &Caller, id: &str, letter: Option<DeadLetter>) -> ApiResult<JsonDeadLetter> {
+    let Some(DeadLetter { entry, message, .. }) = letter else {
         let error = format!("this host knows no dead letter {id:?}; a scan may find it");
         return Err(ApiError(StatusCode::NOT_FOUND, error));
     };
@@ -134,7 +178,7 @@ pub(crate) async fn get_dead_letter(caller: Caller, Path(id): Path<String>) -> A
 
     let dead_letter_id = Some(entry.id.clone());
     let message = JsonMessage { dead_letter_id, ..JsonMessage::new(&message, &entry.destination) };
-    Ok(json_response(StatusCode::OK, JsonDeadLetter { entry, message }))
+    Ok(JsonDeadLetter { entry, message })
 }
 
 /// Waits for the store, but gives up a second before the server would close the connection. The

@@ -3,6 +3,7 @@
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query};
 use axum::http::StatusCode;
+use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{PublishError, Queues};
 use serde::Deserialize;
 use tokio::sync::Semaphore;
@@ -13,6 +14,7 @@ use crate::http::body::{JsonBody, MAX_LARGE_BYTES};
 use crate::http::response::{ApiError, ApiResult, json_response};
 use crate::json::{JsonMessage, MessageId, MessageList, Problem};
 use crate::ports::AdminPorts;
+use crate::publishing::{MAX_BATCH_MESSAGES, PublishedBatch};
 
 const MAX_PEEKED_MESSAGES: usize = 100;
 /// Limits memory: each peek keeps every body in memory twice, raw and encoded.
@@ -33,6 +35,40 @@ pub(crate) async fn publish(
     let message = message.into_message()?;
     let id = queues(ports)?.publish(&queue, message.into()).await?;
     Ok(json_response(StatusCode::CREATED, MessageId { id }))
+}
+
+/// Publishes up to 100 messages to an embedded queue, in their order
+#[utoipa::path(post, path = "/v1/queues/{queue}/batches", request_body = MessageList,
+    responses((status = OK, description = "The messages that the queue has", body = PublishedBatch), Problem))]
+pub(crate) async fn publish_batch(
+    caller: Caller,
+    Path(queue): Path<String>,
+    body: JsonBody,
+) -> ApiResult {
+    let queues = queues(caller.operator_ports()?)?;
+    let messages = read_batch(body, MAX_LARGE_BYTES).await?;
+    let publish = |message| queues.publish(&queue, message);
+    let batch = PublishedBatch::publish(messages, MAX_BATCH_MESSAGES, publish).await?;
+
+    let label = format!("the queue {queue}");
+    Ok(json_response(StatusCode::OK, PublishedBatch { source: queue, label, ..batch }))
+}
+
+pub(super) async fn read_batch(body: JsonBody, max_bytes: usize) -> ApiResult<Vec<Outgoing>> {
+    let MessageList { messages } = body.read_up_to(max_bytes).await?;
+    if !(1..=MAX_BATCH_MESSAGES).contains(&messages.len()) {
+        let error =
+            format!("the batch has {} messages; send 1 to {MAX_BATCH_MESSAGES}", messages.len());
+        return Err(ApiError(StatusCode::UNPROCESSABLE_ENTITY, error));
+    }
+
+    let decode = |(position, message): (usize, JsonMessage)| {
+        message.into_message().map(Outgoing::from).map_err(|error| {
+            let ApiError(status, error) = error.into();
+            ApiError(status, format!("messages[{position}]: {error}"))
+        })
+    };
+    messages.into_iter().enumerate().map(decode).collect()
 }
 
 #[derive(Deserialize, IntoParams)]

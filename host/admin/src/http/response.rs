@@ -1,5 +1,7 @@
 //! The responses that all endpoints share: JSON, pages and errors.
 
+use std::fmt;
+
 use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::http::{StatusCode, header};
@@ -34,6 +36,12 @@ impl ApiError {
         let error =
             "the token is missing, wrong, expired or revoked; send `Authorization: Bearer TOKEN`";
         Self(StatusCode::UNAUTHORIZED, error.into())
+    }
+}
+
+impl fmt::Display for ApiError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&shorten(&self.1, MAX_DETAIL_BYTES))
     }
 }
 

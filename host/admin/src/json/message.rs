@@ -17,7 +17,7 @@ use crate::json::strict::whole_number;
 /// for most control characters.
 const MAX_CONTROL_CHARACTERS: usize = 1_000;
 
-/// The messages in a queue.
+/// Several messages, such as those in a queue.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct MessageList {
     /// Oldest first.

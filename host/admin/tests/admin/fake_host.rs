@@ -128,6 +128,10 @@ impl DeadLetters for FakeHost {
         Box::pin(pending())
     }
 
+    fn get_first(&self, _: Vec<String>, _: usize) -> StoreResult<'_, Vec<Option<DeadLetter>>> {
+        Box::pin(pending())
+    }
+
     fn start(&self, _: JobRequest) -> StoreResult<'_, Option<String>> {
         Box::pin(async { Ok(None) })
     }

@@ -8,7 +8,7 @@ use ureq::http::Uri;
 /// The configuration file of a project, and the default one of a host.
 pub(crate) const CONFIG_FILE: &str = "pumphouse.toml";
 
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(crate) struct ConfigFile {
     /// The configuration file [default: pumphouse.toml]
     #[arg(long, short, global = true, value_name = "FILE", display_order = 100)]
@@ -27,7 +27,7 @@ impl ConfigFile {
 }
 
 // How every command finds a running host.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(crate) struct HostOptions {
     #[command(flatten)]
     pub(crate) config: ConfigFile,

@@ -156,7 +156,7 @@ pub(crate) struct Check {
     pub(crate) json: bool,
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(crate) struct Publish {
     #[command(flatten)]
     pub(crate) host: HostOptions,

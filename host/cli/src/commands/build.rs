@@ -103,7 +103,7 @@ fn env_file_warning(project: &Path) -> Option<&'static str> {
 }
 
 pub(crate) fn wrap(arguments: &Wrap) -> Result<Exit> {
-    let module = read(&arguments.module)?;
+    let module = read(&arguments.module, SandboxSettings::default().max_component_bytes)?;
     let path = arguments.module.display();
     let component = wrap_module(&module).map_err(|error| {
         anyhow!("can't turn {path} into a component: {error:#}; see docs/guides/components.md")

@@ -18,6 +18,9 @@ use crate::output::table::table;
 use crate::remote::client::Client;
 use crate::remote::handler_name;
 
+/// More than a host takes, even in UTF-16.
+const MAX_INPUT_BYTES: u64 = 64 << 10;
+
 pub(crate) fn settings(Settings { action, handler }: &Settings) -> Result<Exit> {
     let settings = Values::connect(handler, ValueKind::Setting)?;
     match action {
@@ -49,7 +52,7 @@ pub(crate) fn secrets(Secrets { action, handler }: &Secrets) -> Result<Exit> {
 
 fn read_secret(name: &str) -> Result<String> {
     if !stdin().is_terminal() {
-        let text = text::read(&*read("-".as_ref())?)
+        let text = text::read(&*read("-".as_ref(), MAX_INPUT_BYTES)?)
             .context("the value isn't text; encode a binary value, for example with base64")?;
         return Ok(text.trim_end_matches(['\r', '\n']).to_owned());
     }

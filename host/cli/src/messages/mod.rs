@@ -2,6 +2,7 @@
 
 mod google;
 
+use std::io::{BufRead, Read};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -12,11 +13,15 @@ use pumphouse_admin::{JsonMessage, MessageList};
 use pumphouse_config::format_size;
 use pumphouse_contract::copy::{count_in_copy, is_dead_letter, names, original_headers};
 use pumphouse_contract::lambda::{LambdaMetadata, LambdaTrigger};
-use pumphouse_contract::{Count, Message, Timestamp};
+use pumphouse_contract::{Count, Message, Timestamp, text};
 use pumphouse_embedded::{Limits, message_size};
-use serde_json::{Deserializer, Value, from_slice};
+use serde_json::value::RawValue;
+use serde_json::{Deserializer, Value, from_str};
 
-use crate::input::{name_of, read_text};
+use crate::input::{MAX_MESSAGE_BYTES, name_of, open};
+
+/// Leaves room for base64 and for escaped characters.
+const MAX_DOCUMENT_BYTES: u64 = 4 * MAX_MESSAGE_BYTES;
 
 /// A message from a file.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -84,7 +89,7 @@ impl SavedMessage {
 /// Reads at least one message from a file, or from standard input for `-`.
 pub(crate) fn read(path: &Path) -> Result<Vec<SavedMessage>> {
     let name = name_of(path);
-    let messages = parse(read_text(path)?.as_bytes()).with_context(|| {
+    let messages = parse(text::decode(open(path)?)).with_context(|| {
         format!(
             r#"{name} isn't a message such as {{"body": "text"}} (for a body alone, use --body)"#
         )
@@ -95,17 +100,18 @@ pub(crate) fn read(path: &Path) -> Result<Vec<SavedMessage>> {
 
 /// Parses a sequence of JSON documents. Each is a message or a list of messages, in our format or
 /// that of SQS, Lambda or Cloud Run functions.
-fn parse(mut bytes: &[u8]) -> Result<Vec<SavedMessage>> {
+fn parse(mut input: impl BufRead) -> Result<Vec<SavedMessage>> {
     let mut messages = Vec::new();
     loop {
-        let mut documents = Deserializer::from_slice(bytes).into_iter::<Value>();
-        let Some(json) = documents.next().transpose()? else {
-            return messages.into_iter().collect();
-        };
+        let mut limited = input.by_ref().take(MAX_DOCUMENT_BYTES);
+        let next = Deserializer::from_reader(&mut limited).into_iter::<Box<RawValue>>().next();
+        let limit = format_size(MAX_DOCUMENT_BYTES);
+        ensure!(limited.limit() > 0, "a JSON document is too large; the limit is {limit}");
+        let Some(document) = next.transpose()? else { return messages.into_iter().collect() };
 
         // Our format is parsed again from the text, because a `Value` forgets the order of headers.
-        let (text, rest) = bytes.split_at(documents.byte_offset());
-        bytes = rest;
+        let text = document.get();
+        let json: Value = from_str(text)?;
         ensure!(json.is_object(), "expected a JSON object");
 
         if let Some(Value::Array(list)) = json.get("Messages").or(json.get("Records")) {
@@ -113,12 +119,12 @@ fn parse(mut bytes: &[u8]) -> Result<Vec<SavedMessage>> {
         } else if json.get("Body").is_some() {
             messages.push(SavedMessage::from_aws(&json));
         } else if json.get("messages").is_some() {
-            let list: MessageList = from_slice(text)?;
+            let list: MessageList = from_str(text)?;
             messages.extend(list.messages.into_iter().map(SavedMessage::from_json));
         } else if let Some(message) = google::parse_event(&json)? {
             messages.push(SavedMessage::from_json(message));
         } else {
-            messages.push(SavedMessage::from_json(from_slice(text)?));
+            messages.push(SavedMessage::from_json(from_str(text)?));
         }
     }
 }
@@ -185,7 +191,7 @@ mod tests {
             {"body": "second"}
         ]}"#;
 
-        let [first, second] = <[_; 2]>::try_from(parse(event).unwrap()).unwrap();
+        let [first, second] = <[_; 2]>::try_from(parse(&event[..]).unwrap()).unwrap();
         assert_eq!((&*first.message.id, first.count), ("m-1", Count(2)));
         assert_eq!(first.message.headers.text("type"), Some("order"));
         assert_eq!(&second.message.body[..], b"second");
@@ -200,7 +206,7 @@ mod tests {
             {"Sns": {"Message": "second", "MessageAttributes": null}}
         ]}"#;
 
-        let [first, second] = <[_; 2]>::try_from(parse(event).unwrap()).unwrap();
+        let [first, second] = <[_; 2]>::try_from(parse(&event[..]).unwrap()).unwrap();
         assert_eq!((&*first.message.id, first.trigger), ("m-1", LambdaTrigger::Sns));
         assert_eq!(first.message.headers.text("snsSubject"), Some("s"));
         assert_eq!(first.message.headers.get("raw").unwrap().as_bytes(), b"no base64");

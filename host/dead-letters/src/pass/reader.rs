@@ -26,7 +26,7 @@ const LEASE: Duration = Duration::from_secs(60);
 /// The lease on brokers that can't extend it.
 const FIXED_LEASE: Duration = Duration::from_mins(5);
 /// The most messages in one receive. They stay in memory until the store's index has copied them.
-const MAX_BATCH: usize = 32;
+const MAX_BATCH: usize = 128;
 /// The first guess at a message's size, on brokers where one receive can return several messages
 /// with the same ordering key. A receive asks for as many messages as fit in memory, and the usual
 /// first guess is so large that it asks for only one. On these brokers, that message's lease would

@@ -161,10 +161,12 @@ impl Selected<'_> {
 
     /// Appends the messages of these dead letters to the file, and returns when they are on the
     /// disk.
-    fn save(&self, entries: &[Entry], file: &mut File) -> Result<()> {
-        for entry in entries {
-            let line = serde_json::to_string(&self.letter(&entry.id)?.message)? + "\n";
-            file.write_all(escape_invisible(&line).as_bytes())?;
+    fn save(&self, mut entries: &[Entry], file: &mut File) -> Result<()> {
+        while !entries.is_empty() {
+            for letter in self.next_letters(&mut entries)? {
+                let line = serde_json::to_string(&letter.message)? + "\n";
+                file.write_all(escape_invisible(&line).as_bytes())?;
+            }
         }
         Ok(file.sync_all()?)
     }

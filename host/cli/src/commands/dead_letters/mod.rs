@@ -24,7 +24,7 @@ use anyhow::{Result, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use indicatif::ProgressBar;
-use pumphouse_admin::{JsonDeadLetter, RedriveRequest, ScanRequest};
+use pumphouse_admin::{JsonDeadLetter, JsonDeadLetters, MAX_READ_IDS, RedriveRequest, ScanRequest};
 use pumphouse_store::dead_letters::{DestinationCount, Entry, Filter, Page, Summary, Via};
 use pumphouse_telemetry::Escaped;
 use serde::Serialize;
@@ -35,6 +35,7 @@ use crate::args::dead_letters::{DeadLetterCommand, DeadLetters, DiscardOptions, 
 use crate::args::quote;
 use crate::commands::status::describe_warnings;
 use crate::exit::{Exit, note, print, suggest, try_print};
+use crate::input::{MAX_MESSAGE_BYTES, read};
 use crate::remote::client::{Client, encode};
 
 const PAGE_SIZE: usize = 1_000;
@@ -171,8 +172,15 @@ impl Selected<'_> {
         self.client.get(&format!("/v1/dead-letters/summary?{}", self.query()))
     }
 
-    fn letter(&self, id: &str) -> Result<JsonDeadLetter> {
-        self.client.get(&format!("/v1/dead-letters/{id}"))
+    /// Fetches the first of these dead letters with their messages, and removes them from `entries`.
+    fn next_letters(&self, entries: &mut &[Entry]) -> Result<Vec<JsonDeadLetter>> {
+        let ids = Vec::from_iter(entries.iter().take(MAX_READ_IDS).map(|entry| &*entry.id));
+        let JsonDeadLetters { dead_letters } =
+            self.client.get(&format!("/v1/dead-letters/messages?ids={}", ids.join(",")))?;
+
+        ensure!(!dead_letters.is_empty(), "the host has returned no dead letter");
+        *entries = entries.get(dead_letters.len()..).unwrap_or_default();
+        Ok(dead_letters)
     }
 
     fn print_summary(&self, summary: &Summary, is_certain: bool) -> Result<()> {
@@ -241,17 +249,22 @@ impl Selected<'_> {
     /// Fetches each message and prints it. Fails at the end if an id is unknown, or a message is
     /// withheld.
     fn print_each(&self, format: impl Fn(JsonDeadLetter) -> Result<String>) -> Result<()> {
-        let Page { entries, withheld, .. } = self.entries(usize::MAX)?;
-        let progress = ProgressBar::new(entries.len() as u64);
-        for entry in progress.wrap_iter(entries.iter()).filter(|it| !withheld.contains_key(&it.id))
-        {
-            let text = format(self.letter(&entry.id)?)?;
-            if !progress.suspend(|| try_print(text)) {
+        let Page { mut entries, withheld, .. } = self.entries(usize::MAX)?;
+        let are_ids_known = self.check_ids(&entries);
+        entries.retain(|entry| !withheld.contains_key(&entry.id));
+
+        let (progress, mut rest) = (ProgressBar::new(entries.len() as u64), &*entries);
+        while !rest.is_empty() {
+            let texts = self.next_letters(&mut rest)?.into_iter().map(&format);
+            let texts = texts.collect::<Result<Vec<_>>>()?;
+            progress.inc(texts.len() as u64);
+            if !progress.suspend(|| try_print(texts.join("\n"))) {
                 return Ok(());
             }
         }
+        progress.finish_and_clear();
 
-        self.check_ids(&entries)?;
+        are_ids_known?;
         if entries.is_empty() && withheld.is_empty() {
             note(show::NO_MATCH);
         }
@@ -259,7 +272,8 @@ impl Selected<'_> {
     }
 
     fn redrive(&self, options: &RedriveOptions) -> Result<Exit> {
-        let body = options.with_body.as_deref().map(crate::input::read).transpose()?;
+        let body =
+            options.with_body.as_deref().map(|path| read(path, MAX_MESSAGE_BYTES)).transpose()?;
         let request = RedriveRequest {
             filter: self.filter.clone(),
             all: self.all,

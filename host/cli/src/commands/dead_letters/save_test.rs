@@ -7,7 +7,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
-use pumphouse_admin::JsonMessage;
+use pumphouse_admin::{JsonDeadLetter, JsonMessage};
 use pumphouse_build::CASES_FOLDER;
 use pumphouse_store::dead_letters::Page;
 use pumphouse_telemetry::escape_invisible;
@@ -41,7 +41,8 @@ impl Selected<'_> {
         ensure!(!name.starts_with('.'), "invalid test case name {name:?}: it would be hidden");
         let path = Path::new(CASES_FOLDER).join(format!("{name}.toml"));
 
-        let original = SavedMessage::from_json(self.letter(&entry.id)?.message)?.into_original();
+        let letter: JsonDeadLetter = self.client.get(&format!("/v1/dead-letters/{}", entry.id))?;
+        let original = SavedMessage::from_json(letter.message)?.into_original();
         create(&path, &format_case(&original))?;
 
         note(

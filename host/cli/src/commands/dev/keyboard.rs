@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 
 use super::input::{Input, Reply};
 use super::screen;
-use crate::commands::publish;
+use crate::input::lines;
 use crate::messages;
 
 /// Starts reading on a separate thread, because a read from a terminal can't be cancelled.
@@ -22,7 +22,7 @@ pub(super) fn start(inputs: mpsc::Sender<Input>) -> Result<()> {
 /// the session. Returns `None` if the session has already ended.
 fn read(inputs: &mpsc::Sender<Input>) -> Option<()> {
     let (reply, mut replies) = mpsc::channel(1);
-    for line in publish::lines(std::io::stdin().lock()) {
+    for line in lines(std::io::stdin().lock()) {
         let report = |error: &_| screen::error(&format!("can't read standard input: {error}"));
         let Ok(line) = line.inspect_err(report) else { break };
         match parse(&line, &reply) {

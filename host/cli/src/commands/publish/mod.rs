@@ -1,70 +1,104 @@
 //! `pumphouse publish`: publishes messages to a subscription's source.
 
-use std::io::{self, BufRead};
+mod publisher;
 
-use anyhow::{Context, Result, bail};
+use std::sync::mpsc::{Sender, SyncSender, channel, sync_channel};
+
+use anyhow::{Context, Result, anyhow, bail};
 use bytes::Bytes;
-use pumphouse_admin::{JsonMessage, MessageId, Published};
-use pumphouse_config::{Config, Endpoint, SourceConfig};
+use pumphouse_admin::{JsonMessage, MAX_BATCH_MESSAGES, PublishedBatch};
 use pumphouse_contract::copy::forged_metadata;
-use pumphouse_contract::{Message, is_content_type, text};
-use pumphouse_runtime::Connections;
+use pumphouse_contract::{Message, is_content_type};
+use pumphouse_telemetry::Escaped;
 
-use crate::args::{HostOptions, Publish};
-use crate::exit::{Exit, note, print};
-use crate::input::{read, split_pair};
-use crate::messages::to_request;
+use self::publisher::Publisher;
+use crate::args::Publish;
+use crate::exit::{Exit, print};
+use crate::input::{MAX_MESSAGE_BYTES, lines, read, split_pair};
+use crate::messages;
 use crate::output::render::count;
-use crate::remote::client::Client;
-use crate::remote::target;
-use crate::{host, messages};
+
+/// After this much input, the reader waits until it is published.
+const MAX_READ_AHEAD_BYTES: usize = 8 << 20;
+
+/// A message from the reader's thread.
+struct Queued {
+    message: Message,
+    /// The reader waits until this is dropped.
+    _published: Option<Sender<()>>,
+}
 
 pub(crate) fn publish(arguments: &Publish) -> Result<Exit> {
     let publisher = Publisher::new(&arguments.subscription, &arguments.host)?;
-    let messages = input(arguments)?;
+    // A thread reads, so that a batch never waits for a line that hasn't been typed yet.
+    let (sender, input) = sync_channel(MAX_BATCH_MESSAGES);
+    let owned = arguments.clone();
+    let reader = std::thread::Builder::new().spawn(move || send_input(&owned, &sender));
+    let reader = reader.context("can't start a thread")?;
+
+    let (mut waiting, mut published) = (Vec::new(), 0);
     let mut target = arguments.subscription.clone();
-    let mut published = 0u64;
-    for message in messages {
-        let message = message.map_err(|error| with_progress(error, published))?;
-        let mut message = with_options(message, arguments)?;
-        for _ in 0..arguments.count {
-            let Published { id, source, label } =
-                publisher.publish(&message).map_err(|error| with_progress(error, published))?;
-            (message.id, target) = (id, label);
-            published += 1;
+    loop {
+        if waiting.is_empty() {
+            let Ok(first) = input.recv() else { break };
+            waiting.push(first);
+        }
+        waiting.extend(input.try_iter().take(MAX_BATCH_MESSAGES - waiting.len()));
+
+        let batch = publisher.publish(waiting.iter().map(|it: &Queued| &it.message));
+        let batch = batch.map_err(|error| with_progress(error, published))?;
+        for (Queued { message, .. }, id) in waiting.drain(..batch.ids.len()).zip(&batch.ids) {
             if arguments.json {
-                print(serde_json::to_string(&JsonMessage::new(&message, &source))?);
+                let message = Message { id: id.clone(), ..message };
+                print(serde_json::to_string(&JsonMessage::new(&message, &batch.source))?);
             }
         }
+        check_batch(&batch, published)?;
+        (published, target) = (published + batch.ids.len(), batch.label);
     }
 
+    let result = reader.join().map_err(|_| anyhow!("can't read the input"))?;
+    result.map_err(|error| with_progress(error, published))?;
     if !arguments.json {
-        print(format!("published {} to {target}", count(published, "message")));
+        print(format!("published {} to {target}", count(published as u64, "message")));
     }
     Ok(Exit::Done)
 }
 
-fn with_progress(error: anyhow::Error, published: u64) -> anyhow::Error {
+/// Fails if a message of the batch has. `earlier` is the number of messages before the batch.
+fn check_batch(batch: &PublishedBatch, earlier: usize) -> Result<()> {
+    let Some(error) = &batch.error else { return Ok(()) };
+    let mut error = Escaped(error).to_string();
+    if !batch.also_published.is_empty() {
+        let numbers = batch.also_published.iter().map(|it| (earlier + it + 1).to_string());
+        error += "\nof the later messages, these were published: ";
+        error += &Vec::from_iter(numbers).join(", ");
+    }
+    Err(with_progress(anyhow!(error), earlier + batch.ids.len()))
+}
+
+fn with_progress(error: anyhow::Error, published: usize) -> anyhow::Error {
+    let published = published as u64;
     match published {
         0 => error,
         _ => error.context(format!("publishing failed after {}", count(published, "message"))),
     }
 }
 
-fn find_source<'a>(config: &'a Config, name: &str) -> Result<&'a SourceConfig> {
-    let subscription = config.subscriptions.iter().find(|subscription| subscription.name == name);
-    let names = || {
-        config
-            .subscriptions
-            .iter()
-            .map(|subscription| &*subscription.name)
-            .collect::<Vec<_>>()
-            .join(", ")
-    };
-
-    let found = subscription
-        .with_context(|| format!("no subscription {name:?}; the configuration has: {}", names()))?;
-    Ok(&found.source)
+fn send_input(arguments: &Publish, sender: &SyncSender<Queued>) -> Result<()> {
+    let mut bytes = 0;
+    for message in input(arguments)? {
+        let message = with_options(message?, arguments)?;
+        for message in std::iter::repeat_n(message, arguments.count as usize) {
+            bytes += message.footprint();
+            let (guard, published) = (bytes > MAX_READ_AHEAD_BYTES).then(channel).unzip();
+            sender.send(Queued { message, _published: guard })?;
+            if let Some(published) = published {
+                (_, bytes) = (published.recv(), 0);
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Applies `--header`, `--key` and `--content-type`. They replace the message's own values.
@@ -110,111 +144,8 @@ fn input(arguments: &Publish) -> Result<Box<dyn Iterator<Item = Result<Message>>
 
     let body = match (&arguments.body, &arguments.file) {
         (Some(body), _) => body.clone().into_bytes(),
-        (None, Some(file)) => read(file)?,
+        (None, Some(file)) => read(file, MAX_MESSAGE_BYTES)?,
         (None, None) => bail!("nothing to publish: give --body, --file, --lines or --message"),
     };
     Ok(Box::new(std::iter::once(Ok(with_body(body)))))
-}
-
-/// The lines that aren't blank, without `\n` or `\r\n`. Text has no zero bytes, but UTF-16 without
-/// its byte order mark does, and would otherwise pass as UTF-8.
-pub(super) fn lines(input: impl BufRead) -> impl Iterator<Item = io::Result<String>> {
-    let refuse_zero = |line: String| match line.contains('\0') {
-        true => Err(io::Error::other("it has a zero byte, so it isn't text; save it as UTF-8")),
-        false => Ok(line),
-    };
-    text::decode(input)
-        .lines()
-        .map(move |line| line.and_then(refuse_zero))
-        .filter(|line| !line.as_ref().is_ok_and(|it| it.trim_ascii().is_empty()))
-}
-
-enum Publisher {
-    /// Through a host, which finds the source and checks the token.
-    Subscription { client: Client, name: String },
-    /// Through the running host, because only it can open its embedded broker.
-    Queue { client: Client, endpoint: Endpoint },
-    /// Directly to the broker.
-    Broker {
-        runtime: tokio::runtime::Runtime,
-        sink: std::sync::Arc<dyn pumphouse_contract::ports::Sink>,
-        connections: Connections,
-        endpoint: Endpoint,
-    },
-}
-
-impl Publisher {
-    fn new(subscription: &str, options: &HostOptions) -> Result<Self> {
-        let through_host = || {
-            // Check the name here, because it becomes a part of the URL's path.
-            let is_name = |c: char| c.is_ascii_alphanumeric() || "-_@".contains(c);
-            if !subscription.chars().all(is_name) {
-                bail!("no subscription {subscription:?}; `pumphouse status` lists them");
-            }
-            let client = Client::find(options)?;
-            if !client.is_configured() {
-                note(format!("publishing through {}", client.url()));
-            }
-            Ok(Self::Subscription { client, name: subscription.to_owned() })
-        };
-        // A token may be a tenant's, and a tenant must not bypass the host's checks by publishing
-        // directly to the broker.
-        // Only the host can reach the backlog of a tenant on a plan.
-        if target::has_url(options) || target::has_token() || subscription.contains('@') {
-            return through_host();
-        }
-
-        let config = host::load_without_host_files(options.config.path())?.config;
-        let source = find_source(&config, subscription)?;
-        let endpoint = source.endpoint.clone();
-        if endpoint.connection.is_embedded() {
-            return Ok(Self::Queue { client: Client::find(options)?, endpoint });
-        }
-
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let connections = Connections::new(&config);
-        let sink = runtime.block_on(connections.publisher(source))?;
-        Ok(Self::Broker { runtime, sink, connections, endpoint })
-    }
-
-    fn publish(&self, message: &Message) -> Result<Published> {
-        let (id, endpoint) = match self {
-            Self::Subscription { client, name } => {
-                let path = format!("/v1/subscriptions/{name}/messages");
-                return client.post(&path, &to_request(message)?);
-            }
-            Self::Queue { client, endpoint } => {
-                let path = format!("/v1/queues/{}/messages", endpoint.name);
-                let MessageId { id } = client.post(&path, &to_request(message)?)?;
-                (id, endpoint)
-            }
-            Self::Broker { runtime, sink, endpoint, .. } => {
-                (runtime.block_on(sink.publish(message.clone().into()))?, endpoint)
-            }
-        };
-        Ok(Published { id, source: endpoint.name.clone(), label: endpoint.label() })
-    }
-}
-
-impl Drop for Publisher {
-    /// Closes the brokers' clients even after an error, because some run threads that must be
-    /// stopped.
-    fn drop(&mut self) {
-        if let Self::Broker { runtime, connections, .. } = self {
-            runtime.block_on(connections.close());
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn lines_lose_their_line_breaks_and_blank_ones_are_skipped() {
-        let input = &b"a\r\n\r\nb\r\n\n \t\n c\rd "[..];
-        let bodies: Vec<_> = lines(input).map(Result::unwrap).collect();
-        assert_eq!(bodies, ["a", "b", " c\rd "]);
-        assert!(lines(&b"a\0\n\0"[..]).all(|line| line.is_err()));
-    }
 }

@@ -6,6 +6,7 @@ use std::path::Path;
 use anyhow::{Result, bail};
 use indicatif::{HumanBytes, ProgressBar};
 use pumphouse_admin::{RollbackRequest, RollbackResult};
+use pumphouse_sandbox::SandboxSettings;
 use pumphouse_store::versions::{ChangeKind, Digest, GitCommit, History, HistoryEntry};
 use pumphouse_telemetry::Escaped;
 
@@ -53,7 +54,7 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
             (built?, commit)
         }
     };
-    let component = read(&file)?;
+    let component = read(&file, SandboxSettings::default().max_component_bytes)?;
 
     let path = format!("{path}?{}", query(&Digest::of(&component), commit.as_ref(), arguments));
     let size = component.len();

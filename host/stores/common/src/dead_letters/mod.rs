@@ -170,6 +170,14 @@ pub trait DeadLetters: Send + Sync {
     /// Like [`Index::get`].
     fn get(&self, id: String) -> StoreResult<'_, Option<DeadLetter>>;
 
+    /// Like [`Self::get`] for the first of these ids: as many as have `max_bytes` together, and at
+    /// least one.
+    fn get_first(
+        &self,
+        ids: Vec<String>,
+        max_bytes: usize,
+    ) -> StoreResult<'_, Vec<Option<DeadLetter>>>;
+
     /// Starts a job and returns its id. `None` if too many jobs are running, or the host is
     /// stopping. The job runs until it ends or is cancelled (D-6).
     fn start(&self, request: JobRequest) -> StoreResult<'_, Option<String>>;

@@ -1,6 +1,6 @@
 //! Checks the commands and their exit codes, which `docs/reference/admin-api.md` lists.
 
-use pumphouse_e2e::script::done;
+use pumphouse_e2e::script::{done, reject};
 use pumphouse_e2e::{TIMEOUT, TestEnv, guest, run};
 use serde_json::{Value, json};
 
@@ -13,6 +13,7 @@ pumphouse_e2e::tests! {
     invoke_succeeds_for_an_outcome_and_fails_for_a_fault,
     publish_and_peek_reach_the_running_host,
     publish_sends_what_was_written_up_to_the_size_limit,
+    many_lines_keep_their_order_through_publish_and_export,
     a_dead_letter_can_be_invoked_and_published_again,
 }
 
@@ -158,6 +159,29 @@ fn publish_and_peek_reach_the_running_host() {
     let status = env.command("status", &[]).ok().stdout;
     assert!(status.lines().any(|line| line.starts_with("work ") && line.contains("running")));
     assert!(status.lines().any(|line| line.starts_with("acme/work ")), "{status}");
+    assert_eq!(host.stop(), 0);
+}
+
+/// There are more than fit into one request, in either direction.
+fn many_lines_keep_their_order_through_publish_and_export() {
+    let env = TestEnv::new(&work("concurrency = 1"));
+    let host = env.start();
+    let ids = env.publish_all("work", &[], &vec![reject(); 520]);
+    host.wait_for_calls(&ids);
+    assert_eq!(Vec::from_iter(env.calls().into_iter().map(|call| call.id)), ids);
+    host.wait_until_settled(TIMEOUT);
+
+    let exported = env.dead_letters(&["export", "--all"]).ok().stdout;
+    let messages = exported.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let mut originals =
+        Vec::from_iter(messages.map(|it| header(&it, "originalMessageId").to_owned()));
+    originals.sort();
+    assert_eq!(originals, ids);
+
+    // The lines before a bad one are published, and no later one.
+    let mut publish = env.pumphouse(&["publish", "work", "--lines", "--config"]);
+    let output = run(publish.arg(env.config()), &format!("a\nb\n{}\nc\n", "x".repeat(5 << 20)));
+    assert!(output.stderr.contains("publishing failed after 2 messages"), "{output:#?}");
     assert_eq!(host.stop(), 0);
 }
 
