@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use pumphouse_disk::Schema;
+use rusqlite::config::DbConfig;
 use rusqlite::{Connection, Error, Result, ffi};
 
 /// Opens or creates a database file. `settings` are pragmas.
@@ -14,6 +15,8 @@ pub(crate) fn connect(path: &Path, settings: &str, schema: &Schema) -> Result<Co
 
     // Apply the settings only after that check, because some of them write to the file.
     connection.execute_batch(settings)?;
+    // Otherwise, SQLite compiles some statements again whenever their parameters change.
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
     schema.prepare(&mut connection)?;
     Ok(connection)
 }

@@ -25,7 +25,9 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use self::rows::{erase_unneeded, insert_entry, insert_message, read_known, read_stored};
+use self::rows::{
+    erase_unneeded, insert_entry, insert_message, is_up_to_date, read_known, read_stored,
+};
 pub(crate) use self::rows::{read_entry, read_letter};
 use crate::connection::{connect, truncate_log};
 use crate::error::{StoreOpenError, describe, failure};
@@ -447,6 +449,10 @@ impl Database {
             let mut room = space.room_for_messages(used);
             let mut entries = Vec::new();
             for letter in letters {
+                if is_up_to_date(sql, &letter.entry)? {
+                    entries.push(letter.entry.clone());
+                    continue;
+                }
                 entries.push(insert_entry(sql, &letter.entry)?);
                 if stored_size(&letter.message) <= room && insert_message(sql, letter, share)? {
                     room -= stored_size(&letter.message);

@@ -16,6 +16,10 @@ use crate::time::{from_sql, to_sql};
 
 const SELECT_ENTRY: &str = "SELECT * FROM entries WHERE id = ?";
 
+const SELECT_RECENT_ENTRY: &str = "
+    SELECT * FROM entries
+    WHERE id = ? AND seen_at > unixepoch() - 3600 AND sequence IN (SELECT sequence FROM messages)";
+
 const SELECT_HAS_MESSAGE: &str =
     "SELECT sequence IN (SELECT sequence FROM messages) FROM entries WHERE id = ?";
 
@@ -102,6 +106,13 @@ pub(super) fn insert_message(sql: &Connection, letter: &DeadLetter, share: &str)
     let fields =
         params![share, size, id, headers, content_type, published_at, &**body, long_key, entry.id];
     Ok(sql.prepare_cached(INSERT_MESSAGE)?.execute(fields)? > 0)
+}
+
+/// Whether the index has this entry and its message, and has seen it within an hour. A scan then
+/// needn't write it.
+pub(super) fn is_up_to_date(sql: &Connection, entry: &Entry) -> Result<bool> {
+    let known = sql.prepare_cached(SELECT_RECENT_ENTRY)?.query_row([&entry.id], read_entry);
+    Ok(known.optional()?.as_ref() == Some(entry))
 }
 
 /// What [`insert_entry`] would return, without writing.
