@@ -62,6 +62,14 @@ jobs:
       - uses: ./.github/actions/setup
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask bench customers many
 
+  defaults:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      - run: cargo xtask bench defaults
+
   idle:
     runs-on: ubuntu-24.04
     timeout-minutes: 90

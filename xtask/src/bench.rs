@@ -40,13 +40,13 @@ fn measure(arguments: &[&str]) -> Option<Result<()>> {
             Some(everyday(arguments.get(1..)?))
         }
         ["everyday" | "everyday-long" | "isolation" | "backlog", ..] => Some(everyday(arguments)),
-        ["customers", ..] => Some(customers(arguments)),
+        ["customers" | "defaults", ..] => Some(with_test_handlers(arguments)),
         [first, ..] if first.starts_with('-') => None,
         _ => Some(in_process(arguments)),
     }
 }
 
-fn customers(arguments: &[&str]) -> Result<()> {
+fn with_test_handlers(arguments: &[&str]) -> Result<()> {
     guests::build_some(&["bench", "conformance"])?;
     everyday(arguments)
 }

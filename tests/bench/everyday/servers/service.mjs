@@ -15,11 +15,19 @@ const QUERY = /\?id=(\d+)&cents=(\d+)$/;
 const open = new Set();
 let nextDelay;
 let counts;
+// With `workers`, further requests wait in `queue`. With `capacity`, further requests get the status 429.
+let limit;
+const queue = [];
 reset([0, false]);
 
-function reset([meanMs, varies]) {
+function setDelay([meanMs, varies]) {
   nextDelay = varies ? () => -meanMs * Math.log(1 - Math.random()) : () => meanMs;
-  counts = { answered: 0, invalid: 0, connections: 0, maxOpen: 0, orders: new Map() };
+}
+
+function reset([meanMs, varies, newLimit]) {
+  setDelay([meanMs, varies]);
+  limit = { workers: Infinity, capacity: Infinity, ...newLimit };
+  counts = { answered: 0, invalid: 0, refused: 0, connections: 0, maxOpen: 0, tookMs: 0, workMs: 0, orders: new Map() };
 }
 
 function answer(request, body, response) {
@@ -30,6 +38,18 @@ function answer(request, body, response) {
     return response.writeHead(400).end();
   }
 
+  if (open.size >= limit.capacity) {
+    counts.refused++;
+    return response.writeHead(429).end();
+  }
+
+  const arrived = performance.now();
+  const start = () => work(request, id, response, arrived);
+  if (open.size < limit.workers) start();
+  else queue.push(start);
+}
+
+function work(request, id, response, arrived) {
   // Some handlers make a second request for each order, to /audit. It doesn't count as another message.
   const entry = { since: performance.now(), delayMs: nextDelay(), isCounted: request.url !== "/audit" };
   open.add(entry);
@@ -39,6 +59,9 @@ function answer(request, body, response) {
   setTimeout(() => {
     open.delete(entry);
     if (entry.isCounted) counts.answered++;
+    counts.tookMs += performance.now() - arrived;
+    counts.workMs += performance.now() - entry.since;
+    queue.shift()?.();
     const text = request.method === "PUT" ? "" : '{"accepted":true}';
     response.writeHead(200, { "content-type": "application/json", "content-length": text.length, etag: '"0"' });
     response.end(text);
@@ -59,6 +82,7 @@ await serve({
   endpoint: () => `https://127.0.0.1:${server.address().port}`,
 
   reset,
+  setDelay,
 
   // When each order arrived, in the order of publishing.
   arrivals: () => [...counts.orders].sort(([one], [other]) => one - other).map(([, time]) => time),

@@ -20,7 +20,7 @@ use crate::setup::Setup;
 const REFILL_INTERVAL: Duration = Duration::from_millis(200);
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Maximum wait for the next tenant's first request. The host may have to compile its handler.
-const START_TIMEOUT: Duration = Duration::from_mins(4);
+pub(crate) const START_TIMEOUT: Duration = Duration::from_mins(4);
 const DRAIN_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// What the host logs about a failed call.
@@ -209,7 +209,7 @@ fn file_name(Entrant { runner, handler, load }: Entrant) -> String {
     format!("{runner:?}-{folder}-{variant}-{}-{:?}", load.concurrency, load.broker).to_lowercase()
 }
 
-const SECRETS: [(&str, &str); 3] = [
+pub(crate) const SECRETS: [(&str, &str); 3] = [
     ("SERVICE_TOKEN", "token-of-the-benchmark"),
     ("AWS_ACCESS_KEY_ID", "key-of-the-benchmark"),
     ("AWS_SECRET_ACCESS_KEY", "secret-of-the-benchmark"),

@@ -19,7 +19,7 @@ const SENDERS: usize = 8;
 /// Each tenant's first message compiles its handler.
 const LONG_TIMEOUT: Duration = Duration::from_hours(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// The default `concurrency` of a subscription.
+/// The concurrency at which a subscription starts.
 const SLOW_CALLS: usize = 16;
 const BUSY_TENANTS: usize = 10;
 

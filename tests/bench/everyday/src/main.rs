@@ -9,6 +9,7 @@
 mod backlog;
 mod contestant;
 mod customers;
+mod defaults;
 mod delay;
 mod embedded;
 mod google;
@@ -36,6 +37,7 @@ use crate::throughput::Outcome;
 
 const USAGE: &str = "usage: pumphouse-bench-everyday GROUP_OR_ROW... [--quick] [--write]
        pumphouse-bench-everyday customers [rate|store|delay|poll|flood|many]... [--quick]
+       pumphouse-bench-everyday defaults [speed|protection|commands [PART_OF_LABEL...]] [--quick]
 
   PUMPHOUSE_BINARY       the program to measure; it needs the features of the rows' brokers
   PUMPHOUSE_BASELINE     another pumphouse program to compare it with
@@ -53,6 +55,7 @@ fn main() -> ExitCode {
     let has = |flag: &str| flags.iter().any(|given| given == flag);
     let result = match (names.split_first(), rows::select(&names)) {
         (Some((first, parts)), _) if first == "customers" => customers::run(parts, has("--quick")),
+        (Some((first, parts)), _) if first == "defaults" => defaults::run(parts, has("--quick")),
         (_, Some(rows)) => run(&rows, has("--quick"), has("--write")),
         (_, None) => {
             eprintln!("{USAGE}\n  row                   groups");

@@ -55,7 +55,9 @@ const PYTHON_REQUESTS: Handler = Handler::new("python-requests", Language::Pytho
 const PYTHON_S3: Handler = Handler::new("python-s3", Language::Python, "boto3");
 const PYTHON_REDIS: Handler = Handler::new("python-redis", Language::Python, "redis-py");
 /// Our library for Rust can't set a timeout for a request.
-const RUST_FETCH: Handler = Handler::new("rust-fetch", Language::Rust, "no timeout");
+pub(crate) const RUST_FETCH: Handler = Handler::new("rust-fetch", Language::Rust, "no timeout");
+pub(crate) const RUST_PARSE: Handler = Handler::new("rust-parse", Language::Rust, "parsing");
+pub(crate) const RUST_PUBLISH: Handler = Handler::new("rust-publish", Language::Rust, "publishing");
 pub(crate) const RUST_EMPTY: Handler = Handler::new("rust-empty", Language::Rust, "empty");
 
 /// The program that receives the messages and calls the handler.

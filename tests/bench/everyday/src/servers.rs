@@ -172,7 +172,7 @@ impl Servers {
     }
 }
 
-fn start_https_service(setup: &Setup) -> Result<Server> {
+pub(crate) fn start_https_service(setup: &Setup) -> Result<Server> {
     let files = [&setup.certificate.certificate, &setup.certificate.key].map(OsStr::new);
     Server::start(setup, "service", &files)
 }
@@ -237,17 +237,17 @@ struct Backend {
 }
 
 /// A script that takes commands on its standard input.
-struct Server {
+pub(crate) struct Server {
     process: Process,
     input: ChildStdin,
     output: BufReader<ChildStdout>,
-    endpoint: String,
+    pub(crate) endpoint: String,
     /// The server that the script controls, if that is another process.
     backend: Option<Backend>,
 }
 
 impl Server {
-    fn start(setup: &Setup, name: &str, arguments: &[&OsStr]) -> Result<Self> {
+    pub(crate) fn start(setup: &Setup, name: &str, arguments: &[&OsStr]) -> Result<Self> {
         let log = setup.log(name);
         let mut command = Command::new(&setup.node);
         command.arg(sources().join(format!("servers/{name}.mjs"))).args(arguments);
@@ -267,7 +267,7 @@ impl Server {
         Ok(server)
     }
 
-    fn call(&mut self, command: &str, argument: Value) -> Result<Value> {
+    pub(crate) fn call(&mut self, command: &str, argument: Value) -> Result<Value> {
         let request = format!("{}\n", Value::from(vec![command.into(), argument]));
         let mut line = String::new();
         let written = self.input.write_all(request.as_bytes());
