@@ -133,11 +133,16 @@ pub enum OutboxError {
 
 /// Collects the messages that a handler publishes during one call.
 pub trait Outbox: Send + Sync {
-    /// Adds a message for the destination with this name.
+    /// Adds a message for the destination with this name. It waits only in a worker, for the host's
+    /// answer.
     ///
     /// # Errors
     /// The destination isn't granted or would refuse the message, or the outbox is full.
-    fn add(&self, destination: &str, message: Outgoing) -> Result<(), OutboxError>;
+    fn add<'a>(
+        &'a self,
+        destination: &'a str,
+        message: Outgoing,
+    ) -> BoxFuture<'a, Result<(), OutboxError>>;
 
     /// Counts the size of each message that is added from now on in `memory`. The outbox keeps
     /// `memory` alive for as long as it has the messages.

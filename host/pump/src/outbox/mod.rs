@@ -12,13 +12,14 @@ mod stored;
 mod types;
 
 use std::collections::BTreeMap;
+use std::future::ready;
 use std::mem;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pumphouse_contract::copy::{names, shorten};
-use pumphouse_contract::ports::{CallMemory, HeaderTypes, Outbox, OutboxError, Sink};
+use pumphouse_contract::ports::{BoxFuture, CallMemory, HeaderTypes, Outbox, OutboxError, Sink};
 use pumphouse_contract::{Message, Outgoing, TextError, TraceContext};
 use sha2::{Digest, Sha256};
 
@@ -65,29 +66,12 @@ struct Contents {
 }
 
 impl Outbox for CallOutbox {
-    fn add(&self, destination: &str, mut message: Outgoing) -> Result<(), OutboxError> {
-        // A message inherits the incoming message's ordering key. The handler sets an empty key to
-        // ask for none at all.
-        let key = message.ordering_key.or_else(|| self.incoming.ordering_key.clone());
-        message.ordering_key = key.filter(|key| !key.is_empty());
-
-        let incoming = &self.incoming.headers;
-        let type_names = types::take_names(&mut message.headers);
-        message.headers = headers::without_forwarded_metadata(&message.headers, incoming)
-            .map_err(|name| refuse_header(destination, name))?;
-        let was_forwarded = headers::remove_forwarded_key(&mut message.headers, incoming);
-        let origin = if was_forwarded { self.forwarded_origin.as_ref() } else { None };
-
-        let supported = self.sink(destination)?.map_or(HeaderTypes::Text, |it| it.header_types());
-        types::apply(&mut message.headers, type_names, incoming, supported);
-
-        let mut traced = message.clone();
-        headers::continue_trace(&mut traced.headers, incoming, self.trace.get());
-
-        // If the trace headers make the message too large, add it without them. They come from the
-        // sender of the incoming message, who must not be able to make the handler's publish fail.
-        self.insert(destination, traced, origin)
-            .or_else(|_| self.insert(destination, message, origin))
+    fn add<'a>(
+        &'a self,
+        destination: &'a str,
+        message: Outgoing,
+    ) -> BoxFuture<'a, Result<(), OutboxError>> {
+        Box::pin(ready(self.add(destination, message)))
     }
 
     fn count_in(&self, memory: Arc<dyn CallMemory>) {
@@ -123,6 +107,35 @@ impl CallOutbox {
             contents: Mutex::default(),
             memory: OnceLock::new(),
         }
+    }
+
+    /// [`Outbox::add`], which never has to wait in the host.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn add(&self, destination: &str, mut message: Outgoing) -> Result<(), OutboxError> {
+        // A message inherits the incoming message's ordering key. The handler sets an empty key to
+        // ask for none at all.
+        let key = message.ordering_key.or_else(|| self.incoming.ordering_key.clone());
+        message.ordering_key = key.filter(|key| !key.is_empty());
+
+        let incoming = &self.incoming.headers;
+        let type_names = types::take_names(&mut message.headers);
+        message.headers = headers::without_forwarded_metadata(&message.headers, incoming)
+            .map_err(|name| refuse_header(destination, name))?;
+        let was_forwarded = headers::remove_forwarded_key(&mut message.headers, incoming);
+        let origin = if was_forwarded { self.forwarded_origin.as_ref() } else { None };
+
+        let supported = self.sink(destination)?.map_or(HeaderTypes::Text, |it| it.header_types());
+        types::apply(&mut message.headers, type_names, incoming, supported);
+
+        let mut traced = message.clone();
+        headers::continue_trace(&mut traced.headers, incoming, self.trace.get());
+
+        // If the trace headers make the message too large, add it without them. They come from the
+        // sender of the incoming message, who must not be able to make the handler's publish fail.
+        self.insert(destination, traced, origin)
+            .or_else(|_| self.insert(destination, message, origin))
     }
 
     /// Derives all keys from the outbox's `identity`, even if the handler forwards the incoming one.

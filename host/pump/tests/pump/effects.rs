@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use pumphouse_contract::activity::Deliveries;
-use pumphouse_contract::ports::{Capabilities, Condition, Outbox};
+use pumphouse_contract::ports::{Capabilities, Condition};
 use pumphouse_contract::{Budget, HeaderValue, Message, Outgoing};
 use pumphouse_pump::{CallOutbox, Pump, SharedLimit};
 use tokio::time::{Instant, sleep};

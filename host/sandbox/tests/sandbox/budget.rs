@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use pumphouse_contract::isolation::Shortage;
-use pumphouse_contract::ports::{CallMemory, Handler as _, Outbox, OutboxError};
+use pumphouse_contract::ports::{BoxFuture, CallMemory, Handler as _, Outbox, OutboxError};
 use pumphouse_contract::{FaultKind, Outcome, Outgoing};
 use pumphouse_sandbox::protocol::EXIT_NO_THREADS;
 use pumphouse_sandbox::{
@@ -144,9 +144,9 @@ async fn a_sleeping_borrower_delays_neither_another_tenant_nor_its_own_other_han
 struct CountingOutbox(OnceLock<Arc<dyn CallMemory>>);
 
 impl Outbox for CountingOutbox {
-    fn add(&self, _: &str, message: Outgoing) -> Result<(), OutboxError> {
+    fn add<'a>(&'a self, _: &'a str, message: Outgoing) -> BoxFuture<'a, Result<(), OutboxError>> {
         self.0.get().unwrap().add(message.body.len());
-        Ok(())
+        Box::pin(async { Ok(()) })
     }
 
     fn count_in(&self, memory: Arc<dyn CallMemory>) {

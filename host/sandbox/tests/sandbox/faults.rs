@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::ports::{Handler, Outbox, OutboxError};
+use pumphouse_contract::ports::{BoxFuture, Handler, Outbox, OutboxError};
 use pumphouse_contract::{FaultKind, Outcome, Outgoing};
 use pumphouse_sandbox::{HandlerSpec, Limits};
 
@@ -119,9 +119,9 @@ async fn the_size_of_an_answer_is_limited() {
 struct Sizes(Mutex<Vec<usize>>);
 
 impl Outbox for Sizes {
-    fn add(&self, _: &str, message: Outgoing) -> Result<(), OutboxError> {
+    fn add<'a>(&'a self, _: &'a str, message: Outgoing) -> BoxFuture<'a, Result<(), OutboxError>> {
         self.0.lock().unwrap().push(message.body.len());
-        Ok(())
+        Box::pin(async { Ok(()) })
     }
 }
 

@@ -127,9 +127,11 @@ fn is_valid_type(custom_type: &str, value: &HeaderValue) -> bool {
 
 /// Whether SQS accepts every character.
 pub(crate) fn has_valid_chars(text: &str) -> bool {
-    text.chars().all(|c| {
-        matches!(c, '\t' | '\n' | '\r' | ' '..='\u{d7ff}' | '\u{e000}'..='\u{fffd}' | '\u{10000}'..)
-    })
+    // Without an early exit, the compiler checks many bytes at a time.
+    let is_control = |byte: u8| byte < b' ' && !matches!(byte, b'\t' | b'\n' | b'\r');
+    !text.bytes().fold(false, |found, byte| found | is_control(byte))
+        && !text.contains("\u{fffe}")
+        && !text.contains("\u{ffff}")
 }
 
 fn is_valid_name(name: &str) -> bool {

@@ -204,7 +204,7 @@ impl Ledger {
             ("events", Outgoing { body, ordering_key: key, ..Outgoing::default() })
         };
         for (to, message) in messages.unwrap_or((0..MESSAGES_PER_CALL).map(event).collect()) {
-            let error = effects.outbox.as_ref().unwrap().add(to, message).err();
+            let error = effects.outbox.as_ref().unwrap().add(to, message).await.err();
             self.records().errors.extend(error.map(|error| error.to_string()));
         }
         let is_slow = matches!(ending, Ending::Slow | Ending::SlowCommit);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use pumphouse_contract::HeaderValue::{Binary, Number};
 use pumphouse_contract::copy::names;
 use pumphouse_contract::lambda::TYPES_HEADER;
-use pumphouse_contract::ports::{BoxFuture, HeaderTypes, Outbox, PublishError, Sink};
+use pumphouse_contract::ports::{BoxFuture, HeaderTypes, PublishError, Sink};
 use pumphouse_contract::{Message, Outgoing};
 use pumphouse_pump::{CallOutbox, NamedSinks};
 

@@ -11,6 +11,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::FutureExt;
 use pumphouse_contract::batch::check_length;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::hold::{MAX_HOLD, MIN_HOLD};
@@ -216,9 +217,10 @@ impl Reader<'_> {
         let reply = match request {
             Request::Publish { call, cause, destination, message } => {
                 let outbox = self.with_call(call, |call| call.outboxes.get(cause).cloned())?;
-                outbox.map(|outbox| {
-                    Reply::Published(outbox.add(&destination, check_publication(message)))
-                })
+                // The host's own outboxes never wait.
+                let message = check_publication(message);
+                let result = outbox.and_then(|it| it.add(&destination, message).now_or_never());
+                result.map(Reply::Published)
             }
             Request::StartSpan { call, operation } => {
                 self.with_call(call, |call| start_span(call, id, &operation))?

@@ -4,7 +4,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use pumphouse_contract::ports::{Effects, Handler, Invocation, Outbox, OutboxError};
+use pumphouse_contract::ports::{BoxFuture, Effects, Handler, Invocation, Outbox, OutboxError};
 use pumphouse_contract::{Outcome, Outgoing};
 use pumphouse_sandbox::{Grants, InstancePolicy, SecretText};
 
@@ -44,9 +44,13 @@ async fn a_source_file_is_not_bundled_and_the_error_says_what_is(language: &'sta
 pub(super) struct Published(pub(super) Mutex<Vec<(String, Outgoing)>>);
 
 impl Outbox for Published {
-    fn add(&self, destination: &str, message: Outgoing) -> Result<(), OutboxError> {
+    fn add<'a>(
+        &'a self,
+        destination: &'a str,
+        message: Outgoing,
+    ) -> BoxFuture<'a, Result<(), OutboxError>> {
         self.0.lock().unwrap().push((destination.to_owned(), message));
-        Ok(())
+        Box::pin(async { Ok(()) })
     }
 }
 

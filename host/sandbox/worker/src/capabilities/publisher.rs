@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::OutboxError;
-use wasmtime::StoreContextMut;
 use wasmtime::component::{HasSelf, Linker};
 
 use super::{Capability, Versions, WIT_VERSION};
@@ -36,17 +35,19 @@ const NOT_GRANTED: &str =
     "the handler may not publish; add `grants.publish.NAME` to its configuration";
 
 fn link_for_batches(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
-    let publish =
-        |mut store: StoreContextMut<'_, Guest>,
-         (cause, destination, message): (u32, String, OutgoingMessage)| {
-            let guest = store.data_mut().count_host_call();
-            Ok((guest.add_to_outbox(cause.try_into()?, &destination, message),))
-        };
-    linker.instance("pumphouse:batch/batch-publisher@1.0.0")?.func_wrap("publish", publish)
+    linker.instance("pumphouse:batch/batch-publisher@1.0.0")?.func_wrap_async(
+        "publish",
+        |mut store, (cause, destination, message): (u32, String, OutgoingMessage)| {
+            Box::new(async move {
+                let guest = store.data_mut().count_host_call();
+                Ok((guest.add_to_outbox(cause.try_into()?, &destination, message).await,))
+            })
+        },
+    )
 }
 
 impl publisher::Host for Guest {
-    fn publish(
+    async fn publish(
         &mut self,
         destination: String,
         message: OutgoingMessage,
@@ -57,14 +58,14 @@ impl publisher::Host for Guest {
             self.has_published_without_cause = true;
             return Ok(Err(MISSING_CAUSE.to_owned()));
         }
-        Ok(self.add_to_outbox(0, &destination, message))
+        Ok(self.add_to_outbox(0, &destination, message).await)
     }
 }
 
 impl Guest {
     /// Adds a message to the outbox of the incoming message at the position `cause` in the call's
     /// batch.
-    fn add_to_outbox(
+    async fn add_to_outbox(
         &mut self,
         cause: usize,
         destination: &str,
@@ -90,7 +91,7 @@ impl Guest {
             body: message.body.into(),
             ..Outgoing::default()
         };
-        let result = outbox.add(destination, message);
+        let result = outbox.add(destination, message).await;
         if let Err(OutboxError::NotGranted(_)) = result {
             let problem =
                 format!("a destination is not granted; add `grants.publish.{destination}`");

@@ -14,6 +14,7 @@ wasmtime::component::bindgen!({
     ownership: Borrowing { duplicate_if_necessary: true },
     imports: {
         "pumphouse:handler/http.fetch": async | trappable,
+        "pumphouse:handler/publisher.publish": async | trappable,
         "pumphouse:handler/sql.query": async | trappable,
         default: trappable,
     },

@@ -53,21 +53,28 @@ pub(super) struct OutboxProxy {
 }
 
 impl Outbox for OutboxProxy {
-    fn add(&self, destination: &str, message: Outgoing) -> Result<(), OutboxError> {
-        let Outgoing { headers, content_type, ordering_key, delay, body, .. } = message;
-        let headers =
-            headers.iter().filter_map(|(name, it)| Some((name.into(), it.as_str()?.into())));
-        let headers = Bounded::new(headers.collect()).ok_or_else(|| {
-            OutboxError::Refused("the message has more than 1,000 headers".to_owned())
-        })?;
-        let message = Publication { headers, content_type, ordering_key, delay, body };
+    /// Leaves the thread to other calls meanwhile, so that the host answers many per wake-up.
+    fn add<'a>(
+        &'a self,
+        destination: &'a str,
+        message: Outgoing,
+    ) -> BoxFuture<'a, Result<(), OutboxError>> {
+        Box::pin(async move {
+            let Outgoing { headers, content_type, ordering_key, delay, body, .. } = message;
+            let headers =
+                headers.iter().filter_map(|(name, it)| Some((name.into(), it.as_str()?.into())));
+            let headers = Bounded::new(headers.collect()).ok_or_else(|| {
+                OutboxError::Refused("the message has more than 1,000 headers".to_owned())
+            })?;
+            let message = Publication { headers, content_type, ordering_key, delay, body };
 
-        let (call, cause, destination) = (self.call, self.cause, destination.to_owned());
-        let request = Request::Publish { call, cause, destination, message };
-        match self.connection.request_blocking(request) {
-            (_, Reply::Published(result)) => result,
-            _ => Err(OutboxError::Refused("the message is too large".to_owned())),
-        }
+            let (call, cause, destination) = (self.call, self.cause, destination.to_owned());
+            let request = Request::Publish { call, cause, destination, message };
+            match self.connection.request(request).await {
+                (_, Reply::Published(result), _) => result,
+                _ => Err(OutboxError::Refused("the message is too large".to_owned())),
+            }
+        })
     }
 }
 
