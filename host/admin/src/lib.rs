@@ -53,5 +53,5 @@ pub use http::tls::{Tls, TlsError};
 pub use http::{CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDOWN_TIMEOUT};
 pub use json::*;
 pub use ports::*;
-pub use publishing::{MAX_BATCH_MESSAGES, PublishedBatch};
+pub use publishing::{MAX_BATCH_MESSAGES, PublishResult, PublishedBatch};
 pub use server::{serve, serve_metrics};

@@ -3,12 +3,16 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use axum::http::StatusCode;
 use futures_util::future::join_all;
 use pumphouse_contract::Outgoing;
+use pumphouse_contract::ports::PublishError;
 use serde::{Deserialize, Serialize};
 use tokio::task::unconstrained;
 use tokio::time::Instant;
 use utoipa::ToSchema;
+
+use crate::http::response::ApiError;
 
 /// The most messages of one batch. Every broker takes this many in one request, or keeps no order.
 pub const MAX_BATCH_MESSAGES: usize = 100;
@@ -18,33 +22,53 @@ const MAX_BATCH_TIME: Duration = Duration::from_secs(1);
 /// What has become of a batch of messages.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct PublishedBatch {
-    /// The broker's ids of the first messages. If some are missing and there is no `error`, the time
-    /// was up. Send the rest again.
-    pub ids: Vec<String>,
-    /// Why the next message has failed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub error: Option<String>,
-    /// The positions of the later messages that were published in spite of the error, from 0.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub also_published: Vec<usize>,
+    /// One for each of the first messages. The rest wasn't sent, because one has failed, or because
+    /// the time was up.
+    pub results: Vec<PublishResult>,
     /// The queue or topic.
     pub source: String,
     /// The source in words, such as `the queue orders`.
     pub label: String,
 }
 
+/// What has become of one message.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum PublishResult {
+    /// It is published, and has this id at its broker.
+    Id(String),
+    /// It isn't published, for this reason.
+    Refused(String),
+    /// The broker hasn't confirmed it, for this reason. It may have been published.
+    Unconfirmed(String),
+}
+
+impl From<PublishError> for PublishResult {
+    fn from(error: PublishError) -> Self {
+        ApiError::from(error).into()
+    }
+}
+
+impl From<ApiError> for PublishResult {
+    fn from(error: ApiError) -> Self {
+        let is_outage = error.0 == StatusCode::SERVICE_UNAVAILABLE;
+        if is_outage {
+            Self::Unconfirmed(error.to_string())
+        } else {
+            Self::Refused(error.to_string())
+        }
+    }
+}
+
 impl PublishedBatch {
     /// Starts the messages in their order, up to `max_concurrent` at a time. A message waits until
     /// the broker has confirmed the earlier ones with its ordering key.
-    ///
-    /// # Errors
-    /// The first message has failed, and no other one is published.
-    pub async fn publish<E: ToString, F: Future<Output = Result<String, E>>>(
+    pub async fn publish<E: Into<PublishResult>, F: Future<Output = Result<String, E>>>(
         messages: Vec<Outgoing>,
         max_concurrent: usize,
         publish: impl Fn(Outgoing) -> F,
-    ) -> Result<Self, E> {
-        let (mut batch, began) = (Self::default(), Instant::now());
+    ) -> Self {
+        let (mut results, began) = (Vec::new(), Instant::now());
         let mut messages = messages.into_iter().peekable();
 
         while messages.peek().is_some() && began.elapsed() < MAX_BATCH_TIME {
@@ -53,25 +77,15 @@ impl PublishedBatch {
                 |next: &Outgoing| next.ordering_key.clone().is_none_or(|key| keys.insert(key));
             let together = std::iter::from_fn(|| messages.next_if(&mut has_new_key));
             // If Tokio made the messages yield, they would continue in another order.
-            let results =
-                unconstrained(join_all(together.take(max_concurrent).map(&publish))).await;
+            let ended = unconstrained(join_all(together.take(max_concurrent).map(&publish))).await;
 
-            let mut results = (batch.ids.len()..).zip(results);
-            while let Some((_, result)) = results.next() {
-                match result {
-                    Ok(id) => batch.ids.push(id),
-                    Err(error) => {
-                        let published = results.filter(|(_, result)| result.is_ok());
-                        batch.also_published = published.map(|(position, _)| position).collect();
-                        if batch.ids.is_empty() && batch.also_published.is_empty() {
-                            return Err(error);
-                        }
-                        return Ok(Self { error: Some(error.to_string()), ..batch });
-                    }
-                }
+            let has_failed = ended.iter().any(Result::is_err);
+            results.extend(ended.into_iter().map(|it| it.map_or_else(E::into, PublishResult::Id)));
+            if has_failed {
+                break;
             }
         }
-        Ok(batch)
+        Self { results, ..Self::default() }
     }
 }
 
@@ -83,9 +97,9 @@ mod tests {
 
     use super::*;
 
-    /// Publishes messages that are named by their keys, `-` for none. Each takes 400 ms, and `!` fails.
-    /// Also returns when each started.
-    async fn publish(keys: &str) -> (Result<PublishedBatch, String>, Vec<u128>) {
+    /// Publishes messages that are named by their keys, `-` for none. Each takes 400 ms. The broker
+    /// refuses `!`, and doesn't answer `?`. Also returns when each started.
+    async fn publish(keys: &str) -> (String, Vec<u128>) {
         let (began, starts) = (Instant::now(), Mutex::new(Vec::new()));
         let message = |key: char| Outgoing {
             ordering_key: (key != '-').then(|| key.to_string()),
@@ -94,23 +108,27 @@ mod tests {
         let batch = PublishedBatch::publish(keys.chars().map(message).collect(), 9, async |it| {
             starts.lock().unwrap().push(began.elapsed().as_millis());
             sleep(Duration::from_millis(400)).await;
-            let key = it.ordering_key.unwrap_or("-".into());
-            if key == "!" { Err("refused".to_owned()) } else { Ok(key) }
+            match it.ordering_key.as_deref().unwrap_or("-") {
+                "!" => Err(PublishError::Refused("q".into(), "no".into())),
+                "?" => Err(PublishError::Unavailable("q".into(), "silent".into())),
+                key => Ok(key.to_owned()),
+            }
         });
-        (batch.await, starts.into_inner().unwrap())
+        let results = batch.await.results.into_iter().map(|result| match result {
+            PublishResult::Id(id) => id,
+            PublishResult::Refused(_) => "!".into(),
+            PublishResult::Unconfirmed(_) => "?".into(),
+        });
+        (results.collect(), starts.into_inner().unwrap())
     }
 
     #[tokio::test(start_paused = true)]
     async fn only_a_repeated_key_waits_and_a_slow_batch_ends_early() {
-        let (batch, starts) = publish("a--ba-aa").await;
-        assert_eq!(batch.unwrap().ids.concat(), "a--ba-a");
-        assert_eq!(starts, [0, 0, 0, 0, 400, 400, 800]);
+        assert_eq!(publish("a--ba-aa").await, ("a--ba-a".into(), vec![0, 0, 0, 0, 400, 400, 800]));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn after_an_error_the_result_names_each_published_message() {
-        let PublishedBatch { ids, error, also_published, .. } = publish("aa!-a").await.0.unwrap();
-        assert_eq!((ids.len(), error.as_deref(), also_published), (2, Some("refused"), vec![3]));
-        assert_eq!(publish("!").await.0.unwrap_err(), "refused");
+    async fn a_failure_ends_the_batch_after_the_messages_that_have_started() {
+        assert_eq!(publish("aa!-?a").await.0, "aa!-?");
     }
 }

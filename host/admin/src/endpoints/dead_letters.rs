@@ -96,9 +96,12 @@ pub(crate) struct ReadQuery {
 /// Dead letters with their messages.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct JsonDeadLetters {
-    /// In the order of the ids. The list has at least one, and ends after 500, or after about 2 MiB.
-    /// Ask again for the rest.
+    /// In the order of the ids.
     pub dead_letters: Vec<JsonDeadLetter>,
+    /// The ids for which this host has no message.
+    pub unknown: Vec<String>,
+    /// The ids that didn't fit, because an answer ends after 500, or after 2 MiB. Ask again for these.
+    pub rest: Vec<String>,
 }
 
 /// Groups the dead letters by handler and cause
@@ -138,7 +141,11 @@ pub(crate) async fn list_dead_letters(
     responses((status = OK, description = "The dead letter", body = JsonDeadLetter), Problem))]
 pub(crate) async fn get_dead_letter(caller: Caller, Path(id): Path<String>) -> ApiResult {
     let letter = in_time(caller.ports(Role::Read)?.dead_letters.get(id.clone())).await?;
-    Ok(json_response(StatusCode::OK, to_json(&caller, &id, letter)?))
+    let Some(letter) = letter else {
+        let error = format!("this host knows no dead letter {id:?}; a scan may find it");
+        return Err(ApiError(StatusCode::NOT_FOUND, error));
+    };
+    Ok(json_response(StatusCode::OK, to_json(&caller, letter)))
 }
 
 /// Returns several dead letters with their messages
@@ -150,23 +157,23 @@ pub(crate) async fn read_dead_letters(
 ) -> ApiResult {
     let ports = caller.ports(Role::Read)?;
     let Query(ReadQuery { ids }) = query?;
-    let ids = Vec::from_iter(ids.split(',').take(MAX_READ_IDS).map(str::to_owned));
-    let letters = in_time(ports.dead_letters.get_first(ids.clone(), MAX_READ_BYTES)).await?;
+    let mut ids = Vec::from_iter(ids.split(',').map(str::to_owned));
+    let first = ids.iter().take(MAX_READ_IDS).cloned().collect();
+    let letters = in_time(ports.dead_letters.get_first(first, MAX_READ_BYTES)).await?;
 
-    // The next request reports an unknown id, after the client has got those before it.
-    let known = letters.iter().take_while(|letter| letter.is_some()).count();
-    let letters = ids.iter().zip(letters).take(known.max(1));
-    let dead_letters =
-        letters.map(|(id, it)| to_json(&caller, id, it)).collect::<ApiResult<_>>()?;
-    Ok(json_response(StatusCode::OK, JsonDeadLetters { dead_letters }))
+    let rest = ids.split_off(letters.len().min(ids.len()));
+    let mut answer = JsonDeadLetters { dead_letters: Vec::new(), unknown: Vec::new(), rest };
+    for (id, letter) in ids.into_iter().zip(letters) {
+        match letter {
+            Some(letter) => answer.dead_letters.push(to_json(&caller, letter)),
+            None => answer.unknown.push(id),
+        }
+    }
+    Ok(json_response(StatusCode::OK, answer))
 }
 
 /// Also records in the audit log that the caller has read the dead letter.
-fn to_json(caller: &Caller, id: &str, letter: Option<DeadLetter>) -> ApiResult<JsonDeadLetter> {
-    let Some(DeadLetter { entry, message, .. }) = letter else {
-        let error = format!("this host knows no dead letter {id:?}; a scan may find it");
-        return Err(ApiError(StatusCode::NOT_FOUND, error));
-    };
+fn to_json(caller: &Caller, DeadLetter { entry, message, .. }: DeadLetter) -> JsonDeadLetter {
     tracing::info!(
         target: "pumphouse::audit",
         caller = caller.description,
@@ -178,7 +185,7 @@ fn to_json(caller: &Caller, id: &str, letter: Option<DeadLetter>) -> ApiResult<J
 
     let dead_letter_id = Some(entry.id.clone());
     let message = JsonMessage { dead_letter_id, ..JsonMessage::new(&message, &entry.destination) };
-    Ok(JsonDeadLetter { entry, message })
+    JsonDeadLetter { entry, message }
 }
 
 /// Waits for the store, but gives up a second before the server would close the connection. The

@@ -39,7 +39,7 @@ pub(crate) async fn publish(
 
 /// Publishes up to 100 messages to an embedded queue, in their order
 #[utoipa::path(post, path = "/v1/queues/{queue}/batches", request_body = MessageList,
-    responses((status = OK, description = "The messages that the queue has", body = PublishedBatch), Problem))]
+    responses((status = OK, description = "The result of each message", body = PublishedBatch), Problem))]
 pub(crate) async fn publish_batch(
     caller: Caller,
     Path(queue): Path<String>,
@@ -48,7 +48,7 @@ pub(crate) async fn publish_batch(
     let queues = queues(caller.operator_ports()?)?;
     let messages = read_batch(body, MAX_LARGE_BYTES).await?;
     let publish = |message| queues.publish(&queue, message);
-    let batch = PublishedBatch::publish(messages, MAX_BATCH_MESSAGES, publish).await?;
+    let batch = PublishedBatch::publish(messages, MAX_BATCH_MESSAGES, publish).await;
 
     let label = format!("the queue {queue}");
     Ok(json_response(StatusCode::OK, PublishedBatch { source: queue, label, ..batch }))

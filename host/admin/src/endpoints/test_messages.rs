@@ -57,7 +57,7 @@ pub(crate) async fn publish_test_message(
 /// Messages with the same ordering key keep their order. For a tenant, each counts like a request
 /// with one message.
 #[utoipa::path(post, path = "/v1/subscriptions/{name}/batches", request_body = MessageList,
-    responses((status = OK, description = "The messages that the broker has", body = PublishedBatch), Problem))]
+    responses((status = OK, description = "The result of each message", body = PublishedBatch), Problem))]
 pub(crate) async fn publish_test_batch(
     caller: Caller,
     Path(subscription): Path<String>,
@@ -73,7 +73,7 @@ pub(crate) async fn publish_test_batch(
         names.get_or_init(|| (source, label));
         ApiResult::Ok(id)
     };
-    let batch = PublishedBatch::publish(messages, max_concurrent, publish).await?;
+    let batch = PublishedBatch::publish(messages, max_concurrent, publish).await;
     let (source, label) = names.into_inner().unwrap_or_default();
     Ok(json_response(StatusCode::OK, PublishedBatch { source, label, ..batch }))
 }

@@ -2,7 +2,7 @@
 
 mod google;
 
-use std::io::{BufRead, Read};
+use std::io::BufRead;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -86,47 +86,61 @@ impl SavedMessage {
     }
 }
 
-/// Reads at least one message from a file, or from standard input for `-`.
+/// Reads all messages of [`read_each`].
 pub(crate) fn read(path: &Path) -> Result<Vec<SavedMessage>> {
-    let name = name_of(path);
-    let messages = parse(text::decode(open(path)?)).with_context(|| {
-        format!(
-            r#"{name} isn't a message such as {{"body": "text"}} (for a body alone, use --body)"#
-        )
-    })?;
-    ensure!(!messages.is_empty(), "{name} has no messages");
+    let (mut bytes, limit) = (0, format_size(MAX_DOCUMENT_BYTES));
+    let count = |saved: Result<SavedMessage>| {
+        bytes += saved.as_ref().map_or(0, |it| it.message.footprint()) as u64;
+        ensure!(bytes <= MAX_DOCUMENT_BYTES, "{} has more than {limit} of messages", name_of(path));
+        saved
+    };
+    read_each(path)?.map(count).collect()
+}
+
+/// Reads at least one message from a file, or from standard input for `-`. The input is a sequence of
+/// JSON documents.
+pub(crate) fn read_each(path: &Path) -> Result<impl Iterator<Item = Result<SavedMessage>> + use<>> {
+    let name = name_of(path).into_owned();
+    let hint = format!(
+        r#"{name} isn't a message such as {{"body": "text"}} (for a body alone, use --body)"#
+    );
+    let messages = parse_each(text::decode(open(path)?));
+    let mut messages = messages.map(move |it| it.with_context(|| hint.clone())).peekable();
+    ensure!(messages.peek().is_some(), "{name} has no messages");
     Ok(messages)
 }
 
-/// Parses a sequence of JSON documents. Each is a message or a list of messages, in our format or
-/// that of SQS, Lambda or Cloud Run functions.
-fn parse(mut input: impl BufRead) -> Result<Vec<SavedMessage>> {
-    let mut messages = Vec::new();
-    loop {
-        let mut limited = input.by_ref().take(MAX_DOCUMENT_BYTES);
-        let next = Deserializer::from_reader(&mut limited).into_iter::<Box<RawValue>>().next();
-        let limit = format_size(MAX_DOCUMENT_BYTES);
-        ensure!(limited.limit() > 0, "a JSON document is too large; the limit is {limit}");
-        let Some(document) = next.transpose()? else { return messages.into_iter().collect() };
+fn parse_each(mut input: impl BufRead) -> impl Iterator<Item = Result<SavedMessage>> {
+    let documents = std::iter::from_fn(move || parse_next(&mut input).transpose());
+    documents.flat_map(|messages| messages.unwrap_or_else(|error| vec![Err(error)]))
+}
 
-        // Our format is parsed again from the text, because a `Value` forgets the order of headers.
-        let text = document.get();
-        let json: Value = from_str(text)?;
-        ensure!(json.is_object(), "expected a JSON object");
+/// Parses the next JSON document. It is a message or a list of messages, in our format or that of
+/// SQS, Lambda or Cloud Run functions.
+fn parse_next(input: impl BufRead) -> Result<Option<Vec<Result<SavedMessage>>>> {
+    let mut input = input.take(MAX_DOCUMENT_BYTES);
+    let next = Deserializer::from_reader(&mut input).into_iter::<Box<RawValue>>().next();
+    let limit = format_size(MAX_DOCUMENT_BYTES);
+    ensure!(input.limit() > 0, "a JSON document is too large; the limit is {limit}");
+    let Some(document) = next.transpose()? else { return Ok(None) };
 
-        if let Some(Value::Array(list)) = json.get("Messages").or(json.get("Records")) {
-            messages.extend(list.iter().map(SavedMessage::from_aws));
-        } else if json.get("Body").is_some() {
-            messages.push(SavedMessage::from_aws(&json));
-        } else if json.get("messages").is_some() {
-            let list: MessageList = from_str(text)?;
-            messages.extend(list.messages.into_iter().map(SavedMessage::from_json));
-        } else if let Some(message) = google::parse_event(&json)? {
-            messages.push(SavedMessage::from_json(message));
-        } else {
-            messages.push(SavedMessage::from_json(from_str(text)?));
-        }
-    }
+    // Our format is parsed again from the text, because a `Value` forgets the order of headers.
+    let text = document.get();
+    let json: Value = from_str(text)?;
+    ensure!(json.is_object(), "expected a JSON object");
+
+    Ok(Some(if let Some(Value::Array(list)) = json.get("Messages").or(json.get("Records")) {
+        list.iter().map(SavedMessage::from_aws).collect()
+    } else if json.get("Body").is_some() {
+        vec![SavedMessage::from_aws(&json)]
+    } else if json.get("messages").is_some() {
+        let list: MessageList = from_str(text)?;
+        list.messages.into_iter().map(SavedMessage::from_json).collect()
+    } else if let Some(message) = google::parse_event(&json)? {
+        vec![SavedMessage::from_json(message)]
+    } else {
+        vec![SavedMessage::from_json(from_str(text)?)]
+    }))
 }
 
 /// Encodes a message for the admin API. Checks the size first. If a request is too large, the host
@@ -153,6 +167,10 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    fn parse(input: &[u8]) -> Result<Vec<SavedMessage>> {
+        parse_each(input).collect()
+    }
 
     fn order(headers: &[(&str, &str)]) -> SavedMessage {
         let message = Message {

@@ -193,6 +193,7 @@ impl Client {
     /// Says why a request got no response.
     fn explain(&self, error: ureq::Error) -> anyhow::Error {
         let base = &self.base;
+        let no_answer = |text| NoAnswer { text, may_have_arrived: may_have_arrived(&error) };
         let problem = match tls_error(&error) {
             Some(rustls::Error::InvalidCertificate(_)) => format!(
                 "can't trust the certificate of {base}; if a private authority has signed it, put \
@@ -200,14 +201,38 @@ impl Client {
             ),
             Some(_) => format!("no TLS connection to {base}; does the host have `admin.tls`?"),
             None if self.is_configured => {
-                return anyhow!(
+                return anyhow!(no_answer(format!(
                     "no host answers at {base} ({error})\nstart one with `pumphouse run` in another \
                      terminal, or set {URL_VARIABLE} and {TOKEN_VARIABLE}"
-                );
+                )));
             }
             None => format!("no host answers at {base}"),
         };
+        let problem = no_answer(problem);
         anyhow::Error::new(error).context(problem)
+    }
+}
+
+/// Why a request got no response.
+#[derive(Debug)]
+pub(crate) struct NoAnswer {
+    text: String,
+    /// Whether the host may have carried it out.
+    pub(crate) may_have_arrived: bool,
+}
+
+impl std::fmt::Display for NoAnswer {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+fn may_have_arrived(error: &ureq::Error) -> bool {
+    match error {
+        _ if tls_error(error).is_some() => false,
+        ureq::Error::Io(error) => error.kind() != std::io::ErrorKind::ConnectionRefused,
+        ureq::Error::HostNotFound | ureq::Error::ConnectionFailed => false,
+        _ => true,
     }
 }
 

@@ -163,7 +163,11 @@ impl Selected<'_> {
     /// disk.
     fn save(&self, mut entries: &[Entry], file: &mut File) -> Result<()> {
         while !entries.is_empty() {
-            for letter in self.next_letters(&mut entries)? {
+            let answer = self.next_letters(&mut entries)?;
+            if let Some(id) = answer.unknown.first() {
+                anyhow::bail!("can't save {id}: {}", super::GONE);
+            }
+            for letter in answer.dead_letters {
                 let line = serde_json::to_string(&letter.message)? + "\n";
                 file.write_all(escape_invisible(&line).as_bytes())?;
             }

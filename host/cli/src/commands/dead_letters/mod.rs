@@ -39,6 +39,7 @@ use crate::input::{MAX_MESSAGE_BYTES, read};
 use crate::remote::client::{Client, encode};
 
 const PAGE_SIZE: usize = 1_000;
+const GONE: &str = "the host no longer has its message; another job may have removed it";
 
 pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
     use DeadLetterCommand::{Discard, Export, Jobs, List, Redrive, SaveTest, Show};
@@ -173,14 +174,14 @@ impl Selected<'_> {
     }
 
     /// Fetches the first of these dead letters with their messages, and removes them from `entries`.
-    fn next_letters(&self, entries: &mut &[Entry]) -> Result<Vec<JsonDeadLetter>> {
+    fn next_letters(&self, entries: &mut &[Entry]) -> Result<JsonDeadLetters> {
         let ids = Vec::from_iter(entries.iter().take(MAX_READ_IDS).map(|entry| &*entry.id));
-        let JsonDeadLetters { dead_letters } =
+        let answer: JsonDeadLetters =
             self.client.get(&format!("/v1/dead-letters/messages?ids={}", ids.join(",")))?;
 
-        ensure!(!dead_letters.is_empty(), "the host has returned no dead letter");
-        *entries = entries.get(dead_letters.len()..).unwrap_or_default();
-        Ok(dead_letters)
+        ensure!(answer.rest.len() < ids.len(), "the host has returned no dead letter");
+        *entries = entries.get(ids.len() - answer.rest.len()..).unwrap_or_default();
+        Ok(answer)
     }
 
     fn print_summary(&self, summary: &Summary, is_certain: bool) -> Result<()> {
@@ -249,16 +250,17 @@ impl Selected<'_> {
     /// Fetches each message and prints it. Fails at the end if an id is unknown, or a message is
     /// withheld.
     fn print_each(&self, format: impl Fn(JsonDeadLetter) -> Result<String>) -> Result<()> {
-        let Page { mut entries, withheld, .. } = self.entries(usize::MAX)?;
+        let Page { mut entries, mut withheld, .. } = self.entries(usize::MAX)?;
         let are_ids_known = self.check_ids(&entries);
         entries.retain(|entry| !withheld.contains_key(&entry.id));
 
         let (progress, mut rest) = (ProgressBar::new(entries.len() as u64), &*entries);
         while !rest.is_empty() {
-            let texts = self.next_letters(&mut rest)?.into_iter().map(&format);
-            let texts = texts.collect::<Result<Vec<_>>>()?;
+            let JsonDeadLetters { dead_letters, unknown, .. } = self.next_letters(&mut rest)?;
+            withheld.extend(unknown.into_iter().map(|id| (id, GONE.to_owned())));
+            let texts = dead_letters.into_iter().map(&format).collect::<Result<Vec<_>>>()?;
             progress.inc(texts.len() as u64);
-            if !progress.suspend(|| try_print(texts.join("\n"))) {
+            if !texts.is_empty() && !progress.suspend(|| try_print(texts.join("\n"))) {
                 return Ok(());
             }
         }

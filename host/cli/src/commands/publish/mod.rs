@@ -2,11 +2,12 @@
 
 mod publisher;
 
+use std::mem::discriminant;
 use std::sync::mpsc::{Sender, SyncSender, channel, sync_channel};
 
 use anyhow::{Context, Result, anyhow, bail};
 use bytes::Bytes;
-use pumphouse_admin::{JsonMessage, MAX_BATCH_MESSAGES, PublishedBatch};
+use pumphouse_admin::{JsonMessage, MAX_BATCH_MESSAGES, PublishResult};
 use pumphouse_contract::copy::forged_metadata;
 use pumphouse_contract::{Message, is_content_type};
 use pumphouse_telemetry::Escaped;
@@ -47,14 +48,15 @@ pub(crate) fn publish(arguments: &Publish) -> Result<Exit> {
 
         let batch = publisher.publish(waiting.iter().map(|it: &Queued| &it.message));
         let batch = batch.map_err(|error| with_progress(error, published))?;
-        for (Queued { message, .. }, id) in waiting.drain(..batch.ids.len()).zip(&batch.ids) {
-            if arguments.json {
+        let sent = waiting.drain(..batch.results.len().min(waiting.len()));
+        for (Queued { message, .. }, result) in sent.zip(&batch.results) {
+            if let (PublishResult::Id(id), true) = (result, arguments.json) {
                 let message = Message { id: id.clone(), ..message };
                 print(serde_json::to_string(&JsonMessage::new(&message, &batch.source))?);
             }
         }
-        check_batch(&batch, published)?;
-        (published, target) = (published + batch.ids.len(), batch.label);
+        check_results(&batch.results, published)?;
+        (published, target) = (published + batch.results.len(), batch.label);
     }
 
     let result = reader.join().map_err(|_| anyhow!("can't read the input"))?;
@@ -65,16 +67,33 @@ pub(crate) fn publish(arguments: &Publish) -> Result<Exit> {
     Ok(Exit::Done)
 }
 
-/// Fails if a message of the batch has. `earlier` is the number of messages before the batch.
-fn check_batch(batch: &PublishedBatch, earlier: usize) -> Result<()> {
-    let Some(error) = &batch.error else { return Ok(()) };
-    let mut error = Escaped(error).to_string();
-    if !batch.also_published.is_empty() {
-        let numbers = batch.also_published.iter().map(|it| (earlier + it + 1).to_string());
-        error += "\nof the later messages, these were published: ";
-        error += &Vec::from_iter(numbers).join(", ");
+/// Fails if a message has, and says what has become of it and the later ones. `earlier` is the number
+/// of messages before these.
+fn check_results(results: &[PublishResult], earlier: usize) -> Result<()> {
+    let failure = results.iter().enumerate().find_map(|(position, result)| match result {
+        PublishResult::Id(_) => None,
+        PublishResult::Refused(why) | PublishResult::Unconfirmed(why) => Some((position, why)),
+    });
+    let Some((position, why)) = failure else { return Ok(()) };
+
+    let mut lines = Vec::from_iter(why.lines().map(|line| Escaped(line).to_string()));
+    let mut first = earlier + position + 1;
+    let rest = results.get(position..).unwrap_or_default();
+    for alike in rest.chunk_by(|a, b| discriminant(a) == discriminant(b)) {
+        let (numbers, was) = match alike.len() {
+            1 => (format!("message {first}"), "was"),
+            length => (format!("messages {first} to {}", first + length - 1), "were"),
+        };
+        match alike.first() {
+            Some(PublishResult::Id(_)) => lines.push(format!("{numbers} {was} published too")),
+            Some(PublishResult::Unconfirmed(_)) => {
+                lines.push(format!("{numbers} may have been published"));
+            }
+            Some(PublishResult::Refused(_)) | None => {}
+        }
+        first += alike.len();
     }
-    Err(with_progress(anyhow!(error), earlier + batch.ids.len()))
+    Err(with_progress(anyhow!(lines.join("\n")), earlier + position))
 }
 
 fn with_progress(error: anyhow::Error, published: usize) -> anyhow::Error {
@@ -126,8 +145,7 @@ fn with_options(mut message: Message, arguments: &Publish) -> Result<Message> {
     })
 }
 
-/// The messages to publish. With `--lines`, reads one line at a time, so that long input isn't kept
-/// in memory.
+/// The messages to publish. Reads one at a time, so that long input isn't kept in memory.
 fn input(arguments: &Publish) -> Result<Box<dyn Iterator<Item = Result<Message>>>> {
     let with_body = |body: Vec<u8>| Message { body: Bytes::from(body), ..Message::default() };
     if arguments.lines {
@@ -138,8 +156,12 @@ fn input(arguments: &Publish) -> Result<Box<dyn Iterator<Item = Result<Message>>
     }
 
     if let Some(path) = &arguments.message {
-        let saved = messages::read(path)?.into_iter();
-        return Ok(Box::new(saved.map(|saved| Ok(saved.into_original().message))));
+        // Check a whole file first, so that a mistake in it publishes nothing.
+        if path.is_file() {
+            messages::read_each(path)?.try_for_each(|saved| saved.map(drop))?;
+        }
+        let saved = messages::read_each(path)?;
+        return Ok(Box::new(saved.map(|saved| Ok(saved?.into_original().message))));
     }
 
     let body = match (&arguments.body, &arguments.file) {
@@ -148,4 +170,25 @@ fn input(arguments: &Publish) -> Result<Box<dyn Iterator<Item = Result<Message>>
         (None, None) => bail!("nothing to publish: give --body, --file, --lines or --message"),
     };
     Ok(Box::new(std::iter::once(Ok(with_body(body)))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_says_what_has_become_of_each_later_message() {
+        let results = "iruuii".chars().map(|kind| match kind {
+            'i' => PublishResult::Id("id".into()),
+            'r' => PublishResult::Refused("full".into()),
+            _ => PublishResult::Unconfirmed("silent".into()),
+        });
+        let error = check_results(&Vec::from_iter(results), 100).unwrap_err();
+        assert_eq!(
+            format!("{error:#}"),
+            "publishing failed after 101 messages: full\n\
+             messages 103 to 104 may have been published\n\
+             messages 105 to 106 were published too"
+        );
+    }
 }

@@ -1,7 +1,7 @@
 //! Sends the messages of `pumphouse publish` to their broker, directly or through a host.
 
 use anyhow::{Context, Result, bail};
-use pumphouse_admin::{MAX_BATCH_MESSAGES, MessageList, PublishedBatch};
+use pumphouse_admin::{MAX_BATCH_MESSAGES, MessageList, PublishResult, PublishedBatch};
 use pumphouse_config::{Config, Endpoint, SourceConfig};
 use pumphouse_contract::{Message, Outgoing};
 use pumphouse_runtime::Connections;
@@ -10,7 +10,7 @@ use crate::args::HostOptions;
 use crate::exit::note;
 use crate::host;
 use crate::messages::to_request;
-use crate::remote::client::Client;
+use crate::remote::client::{Client, NoAnswer};
 use crate::remote::target;
 
 /// In base64, this still fits into a tenant's request. A larger message goes alone.
@@ -88,7 +88,7 @@ impl Publisher {
                 let messages = messages.cloned().map(Outgoing::from).collect();
                 let publish = |message| sink.publish(message);
                 let batch = PublishedBatch::publish(messages, MAX_BATCH_MESSAGES, publish);
-                (runtime.block_on(batch)?, endpoint)
+                (runtime.block_on(batch), endpoint)
             }
         };
         Ok(PublishedBatch { source: endpoint.name.clone(), label: endpoint.label(), ..batch })
@@ -118,7 +118,15 @@ fn post<'a>(
     path: &str,
     messages: impl Iterator<Item = &'a Message>,
 ) -> Result<PublishedBatch> {
-    client.post(path, &MessageList { messages: messages.map(to_request).collect::<Result<_>>()? })
+    let list = MessageList { messages: messages.map(to_request).collect::<Result<_>>()? };
+    match client.post(path, &list) {
+        Err(error) if error.downcast_ref().is_some_and(|it: &NoAnswer| it.may_have_arrived) => {
+            let results =
+                vec![PublishResult::Unconfirmed(format!("{error:#}")); list.messages.len()];
+            Ok(PublishedBatch { results, ..PublishedBatch::default() })
+        }
+        answer => answer,
+    }
 }
 
 fn find_source<'a>(config: &'a Config, name: &str) -> Result<&'a SourceConfig> {
