@@ -29,6 +29,7 @@ mod load;
 mod sections;
 
 pub use analysis::changes::{Changes, Delta};
+pub use analysis::concurrency::LimitName;
 pub use analysis::destinations::RejectionDestination;
 pub use analysis::effective::EffectiveSubscription;
 pub use analysis::grants::GrantChange;

@@ -12,6 +12,7 @@ use pumphouse_contract::health::Results;
 use pumphouse_contract::outcome::Counts;
 
 use crate::lanes::Lanes;
+use crate::limits::concurrency::SharedFinder;
 use crate::limits::hold::Hold;
 use crate::limits::shared::SharedLimit;
 use crate::progress::Progress;
@@ -24,6 +25,7 @@ pub(crate) struct Carryover {
     /// Whether a handler has asked to start no calls for a while.
     pub(crate) hold: Hold,
     pub(crate) removals: Removals,
+    pub(crate) finder: SharedFinder,
     /// What the other hosts have last reported.
     pub(crate) other_results: Mutex<Vec<Results>>,
     pub(crate) oldest_unfinished: OldestUnfinished,

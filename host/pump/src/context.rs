@@ -74,7 +74,7 @@ impl Context {
 
     pub(crate) fn new(subscription: Subscription, carryover: Arc<Carryover>) -> Self {
         let subscription = Arc::new(subscription);
-        let limits = Arc::new(Limits::new(&subscription));
+        let limits = Arc::new(Limits::new(&subscription, &carryover));
         let health = Arc::new(Health::new(subscription.name.clone(), subscription.clock.mono()));
         let linger = Arc::new(Linger::default());
         let recorder = Arc::new(SubscriptionRecorder::new(subscription.clone(), carryover.clone()));

@@ -24,9 +24,9 @@ pub use pumphouse_contract::settings::DeduplicationKey;
 use pumphouse_contract::{Clock, Destination, Destinations, LeaseBudget, Message, Policy, Reason};
 use tokio::sync::Mutex;
 
-use crate::limits::concurrency::SpareCalls;
 use crate::limits::rate::RateLimiter;
 use crate::limits::shared::SharedLimit;
+use crate::limits::spare::SpareCalls;
 use crate::record::tail::Tail;
 
 /// The settings of a pump.
@@ -231,8 +231,9 @@ pub struct Subscription {
     /// The tenant's limits on concurrent calls. They apply to all bindings, and to the tenant's
     /// other subscriptions too.
     pub limits: Vec<Arc<SharedLimit>>,
-    /// Set if the subscription finds its own concurrency: the calls of its tenant that it may grow by.
-    pub spare_calls: Option<Arc<SpareCalls>>,
+    /// Set if the subscription finds its own concurrency: what each limit of its handlers and its
+    /// tenant lets it grow by.
+    pub spare_calls: Option<Vec<Arc<SpareCalls>>>,
     /// Limits on the rate of calls: first the subscription's, then the tenant's.
     pub rate_limiters: Vec<Arc<RateLimiter>>,
     /// Called when a handler asks for a *hold*, a time without calls, to tell the other hosts. Must

@@ -74,7 +74,7 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
             && !matches!(condition, Condition::Paused | Condition::OverQuota),
         results,
         in_flight: context.progress.in_flight(),
-        concurrency: context.limits.concurrency.found(),
+        concurrency: context.limits.found_concurrency(),
         oldest_in_progress: context.progress.oldest(context.now()),
         oldest_unfinished: context.carryover.oldest_unfinished.get(context.now()),
         handler,

@@ -83,7 +83,7 @@ fn a_backlog_needs_attention_if_it_keeps_growing() {
     let expected =
         "growing has a growing backlog: 500 messages wait, up from 100 about 6 minutes ago";
     assert!(matches!(&*found, [only] if only.starts_with(expected)), "{found:?}");
-    assert!(found[0].ends_with("; the concurrency of growing stays at 20, because it must"));
+    assert!(found[0].ends_with("; the concurrency of growing is 20, because it must"));
 }
 
 #[test]

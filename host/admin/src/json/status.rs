@@ -68,7 +68,7 @@ impl Subscription {
             return Some(format!("{key} limits the concurrency of {name} to {messages}"));
         }
         let reason = self.concurrency_held_by.as_ref()?;
-        Some(format!("the concurrency of {name} stays at {messages}, because {reason}"))
+        Some(format!("the concurrency of {name} is {messages}, because {reason}"))
     }
 }
 

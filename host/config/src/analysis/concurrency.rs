@@ -21,6 +21,25 @@ struct CallLimit {
     max_messages: usize,
 }
 
+/// A limit's tenant and key.
+pub type LimitName = (String, String);
+
+/// The calls that the subscriptions need of one limit.
+struct LimitUse {
+    limit: usize,
+    fixed: usize,
+    /// The first calls of those that find their own concurrency.
+    starting: usize,
+}
+
+impl LimitUse {
+    /// If there are many subscriptions, most are idle. So a quarter can still be used for growing.
+    fn spare(&self) -> usize {
+        let rest = self.limit.saturating_sub(self.fixed);
+        rest.saturating_sub(self.starting).max(rest.saturating_sub(START) / 4)
+    }
+}
+
 impl Config {
     /// How many messages of each subscription can be in calls concurrently, by the subscription's name.
     /// Only those of `tenant`, if given.
@@ -66,22 +85,32 @@ impl Config {
         configured.unwrap_or((self.host.max_heavy_instances() * quarters / 4).max(1))
     }
 
-    /// The calls of each tenant that its subscriptions may grow by. A subscription needs none of its
-    /// calls while it is idle, so that is about a quarter of the tenant's limit even if it has many.
+    /// What each limit of a handler or a tenant leaves over for growing.
     #[must_use]
-    pub fn spare_calls(&self) -> BTreeMap<&str, usize> {
-        let mut needed = BTreeMap::<&str, usize>::new();
+    pub fn spare_calls(&self) -> BTreeMap<LimitName, usize> {
+        let mut all = BTreeMap::<LimitName, LimitUse>::new();
         for effective in self.subscriptions.iter().filter_map(|it| self.effective_subscription(it))
         {
-            *needed.entry(&effective.subscription.tenant).or_default() +=
-                max_calls(self, effective);
+            let (subscription, calls) = (effective.subscription, max_calls(self, effective));
+            for CallLimit { key, max_calls, .. } in all_limits(self, effective) {
+                let unused = LimitUse { limit: max_calls, fixed: 0, starting: 0 };
+                let used = all.entry((subscription.tenant.clone(), key)).or_insert(unused);
+                if subscription.finds_concurrency {
+                    used.starting += START;
+                } else {
+                    used.fixed += calls;
+                }
+            }
         }
+        all.into_iter().map(|(name, used)| (name, used.spare())).collect()
+    }
 
-        let spare = |(tenant, calls): (_, usize)| {
-            let limit = self.tenant_concurrency(tenant).min(self.host.max_instances);
-            (tenant, limit.saturating_sub(calls.max(START)).max(limit.saturating_sub(START) / 4))
-        };
-        needed.into_iter().map(spare).collect()
+    /// The limits that a subscription may grow within. `None` if its concurrency is fixed.
+    #[must_use]
+    pub fn growth_limits(&self, subscription: &Subscription) -> Option<Vec<LimitName>> {
+        let limits = all_limits(self, self.effective_subscription(subscription)?);
+        let names = limits.map(|limit| (subscription.tenant.clone(), limit.key));
+        subscription.finds_concurrency.then(|| names.collect())
     }
 }
 

@@ -3,7 +3,7 @@
 mod address;
 mod batches;
 pub(crate) mod changes;
-mod concurrency;
+pub(crate) mod concurrency;
 pub(crate) mod destinations;
 pub(crate) mod effective;
 pub(crate) mod findings;

@@ -52,18 +52,22 @@ fn only_a_subscription_without_concurrency_and_batch_finds_its_own() {
 }
 
 #[test]
-fn growing_leaves_the_tenants_other_subscriptions_their_calls() {
-    let spare = |other: &str, host: &str| {
-        let other = format!(
-            "[subscriptions.other]\nsource.embedded.queue = 'other'\nhandler = 'acme/orders'\n{other}"
-        );
-        parse_valid(&with_subscription(&format!("{other}\n[host]\n{host}"))).spare_calls()["acme"]
+fn growing_leaves_the_other_subscriptions_their_calls_of_each_limit() {
+    let spare = |others: usize, keys: &str, limit: &str| {
+        let other = |n| {
+            format!(
+                "[subscriptions.s{n}]\nsource.embedded.queue = 'q{n}'\nhandler = 'acme/orders'\n"
+            )
+        };
+        let text = with_subscription(&(String::from_iter((0..others).map(other)) + keys));
+        parse_valid(&text).spare_calls()[&("acme".to_owned(), limit.to_owned())]
     };
 
-    assert_eq!(spare("", ""), 384 - 16 - 16);
-    assert_eq!(spare("concurrency = 200", ""), 384 - 16 - 200);
-    assert_eq!(spare("concurrency = 384", ""), (384 - 16) / 4);
-    assert_eq!(spare("", "isolation = 'none'"), 128 - 16 - 16);
+    assert_eq!(spare(1, "", TENANT), 384 - 16 - 16);
+    assert_eq!(spare(40, "", TENANT), (384 - 16) / 4);
+    assert_eq!(spare(1, "concurrency = 368", TENANT), 0);
+    assert_eq!(spare(1, "[host]\nisolation = 'none'", TENANT), 128 - 16 - 16);
+    assert_eq!(spare(1, "[tenants.acme.handlers.orders.limits]\nconcurrency = 48", HANDLER), 16);
 }
 
 #[test]

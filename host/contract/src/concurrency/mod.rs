@@ -73,6 +73,8 @@ pub enum Trouble {
 pub enum HeldBy {
     /// A limit in the configuration allows no more.
     Limit,
+    /// Calls wait for `messages_rate`.
+    Rate,
     /// Calls wait for a processor or an instance.
     Processors,
     /// Turns have got slower for another reason.
@@ -305,7 +307,10 @@ impl Rule {
     fn set_limit(&mut self, limit: usize, held_by: Option<HeldBy>, now: Duration) {
         let before = self.limit();
         self.found = FoundConcurrency { limit: limit.max(START), held_by };
-        self.step = MIN_STEP;
+        // A limit in the configuration says nothing about the servers.
+        if held_by != Some(HeldBy::Limit) {
+            self.step = MIN_STEP;
+        }
 
         let warm_up = if self.limit() == before { 0 } else { self.limit() };
         self.round = Round::new(now, warm_up);

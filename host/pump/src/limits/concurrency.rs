@@ -2,57 +2,56 @@
 //! the [`Rule`] finds.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_contract::concurrency::{FoundConcurrency, Rule, START, Turn};
+use pumphouse_contract::concurrency::{FoundConcurrency, HeldBy, Rule, START, Turn};
 use pumphouse_contract::{Clock, Mono};
 
 use super::shared::SharedLimit;
+use super::spare::{Claim, SpareCalls};
 
-/// The calls of a tenant that its subscriptions don't need at their start. Those that grow share
-/// them equally, so that a backlog of slow calls doesn't stall the tenant's other subscriptions.
-#[derive(Debug, Default)]
-pub struct SpareCalls {
-    calls: AtomicUsize,
-    /// The number of subscriptions above their start.
-    users: AtomicUsize,
-}
-
-impl SpareCalls {
-    /// Sets the number of calls.
-    pub fn set(&self, calls: usize) {
-        self.calls.store(calls, Relaxed);
-    }
-}
+/// The rule's state, which a reload passes on. `None` while the subscription's limit is fixed.
+pub(crate) type SharedFinder = Arc<Mutex<Option<Finder>>>;
 
 pub(crate) struct Concurrency {
     /// One permit for each message.
     pub(crate) slots: SharedLimit,
     /// `None` if the limit is fixed.
-    finder: Option<Finder>,
+    finder: Option<SharedFinder>,
 }
 
-struct Finder {
-    rule: Mutex<Rule>,
-    /// The most that the handlers' limits allow.
+pub(crate) struct Finder {
+    rule: Rule,
+    /// The most that the handlers' pools of instances allow.
     max: usize,
-    spare: Arc<SpareCalls>,
+    claims: Vec<Claim>,
     /// The time since the Unix epoch at the start of the monotonic clock.
     origin: Duration,
 }
 
 impl Concurrency {
-    pub(super) fn fixed(messages: usize) -> Self {
+    pub(super) fn fixed(messages: usize, earlier: &SharedFinder) -> Self {
+        *earlier.lock() = None;
         Self { slots: SharedLimit::new(messages), finder: None }
     }
 
-    pub(super) fn up_to(max: usize, spare: Arc<SpareCalls>, clock: &dyn Clock) -> Self {
+    /// Continues at the number that an earlier pump has found, because its calls may still run.
+    pub(super) fn up_to(
+        max: usize,
+        spare: &[Arc<SpareCalls>],
+        clock: &dyn Clock,
+        shared: &SharedFinder,
+    ) -> Self {
         let now = Duration::from_millis(clock.wall().0);
         let origin = now.saturating_sub(clock.mono().0);
-        let finder = Finder { rule: Mutex::new(Rule::new(now)), max, spare, origin };
-        Self { slots: SharedLimit::new(START.min(max)), finder: Some(finder) }
+
+        let mut finder = shared.lock();
+        let rule = finder.take().map_or_else(|| Rule::new(now), |earlier| earlier.rule);
+        let claims = spare.iter().cloned().map(Claim::new).collect();
+        let slots = SharedLimit::new(rule.limit().min(max));
+        finder.insert(Finder { rule, max, claims, origin }).claim(&slots);
+        Self { slots, finder: Some(shared.clone()) }
     }
 
     /// The number of messages that may be in progress now.
@@ -61,19 +60,20 @@ impl Concurrency {
     }
 
     pub(crate) fn found(&self) -> Option<FoundConcurrency> {
-        Some(self.finder.as_ref()?.rule.lock().found())
+        Some(self.finder.as_ref()?.lock().as_ref()?.rule.found())
     }
 
-    /// Lets the rule see the time before a receive, and returns its result.
+    /// Lets the rule see the time, and returns its result.
     pub(crate) fn pass_time(&self, now: Mono) -> Option<FoundConcurrency> {
-        self.update(|finder, rule| rule.pass_time(finder.origin + now.0))
+        self.update(|finder| finder.rule.pass_time(finder.origin + now.0))
     }
 
     /// Takes a turn that has ended. Its `requested_at` is on the monotonic clock.
     pub(crate) fn record(&self, turn: Turn, now: Mono) {
-        self.update(|finder, rule| {
-            let turn = Turn { requested_at: finder.origin + turn.requested_at, ..turn };
-            rule.record(&turn, finder.max_for(rule), finder.origin + now.0);
+        self.update(|Finder { rule, max, claims, origin }| {
+            let max = claims.iter().map(|it| START.saturating_add(it.max())).fold(*max, usize::min);
+            let turn = Turn { requested_at: *origin + turn.requested_at, ..turn };
+            rule.record(&turn, max, *origin + now.0);
         });
     }
 
@@ -84,42 +84,28 @@ impl Concurrency {
         hold: Duration,
         now: Mono,
     ) -> Option<FoundConcurrency> {
-        self.update(|finder, rule| {
-            rule.record_throttling(finder.origin + started.0, hold, finder.origin + now.0);
+        self.update(|Finder { rule, origin, .. }| {
+            rule.record_throttling(*origin + started.0, hold, *origin + now.0);
         })
     }
 
-    fn update(&self, change: impl FnOnce(&Finder, &mut Rule)) -> Option<FoundConcurrency> {
-        let finder = self.finder.as_ref()?;
-        let mut rule = finder.rule.lock();
-        let had_grown = has_grown(&rule);
-        change(finder, &mut rule);
+    fn update(&self, change: impl FnOnce(&mut Finder)) -> Option<FoundConcurrency> {
+        let mut finder = self.finder.as_ref()?.lock();
+        let finder = finder.as_mut()?;
+        change(finder);
 
-        match (had_grown, has_grown(&rule)) {
-            (false, true) => _ = finder.spare.users.fetch_add(1, Relaxed),
-            (true, false) => _ = finder.spare.users.fetch_sub(1, Relaxed),
-            (true, true) | (false, false) => {}
-        }
-        self.slots.set_max(rule.limit().min(finder.max));
-        Some(rule.found())
+        self.slots.set_max(finder.rule.limit().min(finder.max));
+        finder.claim(&self.slots);
+        Some(finder.rule.found())
     }
 }
 
 impl Finder {
-    fn max_for(&self, rule: &Rule) -> usize {
-        let users = self.spare.users.load(Relaxed) + usize::from(!has_grown(rule));
-        self.max.min(START + self.spare.calls.load(Relaxed) / users.max(1))
+    /// Also claims the slots above a lowered limit, for as long as their messages have them.
+    fn claim(&mut self, slots: &SharedLimit) {
+        let FoundConcurrency { limit, held_by } = self.rule.found();
+        let calls = limit.max(slots.max() + slots.surplus()).saturating_sub(START);
+        let wants_more = held_by == Some(HeldBy::Limit);
+        self.claims.iter_mut().for_each(|claim| claim.set(calls, wants_more));
     }
-}
-
-impl Drop for Finder {
-    fn drop(&mut self) {
-        if has_grown(self.rule.get_mut()) {
-            self.spare.users.fetch_sub(1, Relaxed);
-        }
-    }
-}
-
-fn has_grown(rule: &Rule) -> bool {
-    rule.found().limit > START
 }

@@ -17,6 +17,7 @@ pub(crate) mod hold;
 pub(crate) mod memory;
 pub(crate) mod rate;
 pub(crate) mod shared;
+pub(crate) mod spare;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -25,7 +26,7 @@ use std::time::Duration;
 use futures_util::future::select_all;
 use pumphouse_contract::Mono;
 use pumphouse_contract::batch::{self, BatchSettings, messages_per_call};
-use pumphouse_contract::concurrency::START;
+use pumphouse_contract::concurrency::{FoundConcurrency, HeldBy};
 use tokio::sync::OwnedSemaphorePermit;
 
 use self::concurrency::Concurrency;
@@ -196,7 +197,7 @@ impl BindingLimits {
 }
 
 impl Limits {
-    pub(crate) fn new(subscription: &Subscription) -> Self {
+    pub(crate) fn new(subscription: &Subscription, carryover: &Carryover) -> Self {
         // Find the handlers whose limits on calls also limit how many messages the subscription
         // receives. That is true of a subscription's only handler, and of a handler without a
         // `when`, which gets every message. If leases can't be extended, it is true of all
@@ -205,7 +206,7 @@ impl Limits {
         let all_apply = subscription.bindings.len() == 1 || !can_wait;
         let limiting =
             subscription.bindings.iter().filter(|it| all_apply || it.condition.is_empty());
-        let max_calls = limiting.clone().filter_map(|binding| binding.handler.max_calls());
+        let max_calls = limiting.filter_map(|binding| binding.handler.max_calls());
 
         let mut shared = subscription.limits.clone();
         if let [BindingSettings { limit: Some(limit), .. }] = &*subscription.bindings {
@@ -215,14 +216,10 @@ impl Limits {
         let batch = subscription.settings.batch;
         let max_messages = max_calls.map(|calls| calls.saturating_mul(messages_per_call(batch)));
         let max_messages = max_messages.fold(usize::MAX, usize::min);
+        let (clock, finder) = (&*subscription.clock, &carryover.finder);
         let concurrency = match &subscription.spare_calls {
-            None => Concurrency::fixed(max_messages.min(subscription.settings.concurrency)),
-            Some(spare) => {
-                // Further messages would only wait for a connection.
-                let connections = limiting.filter_map(|binding| binding.grants.max_connections);
-                let max = connections.map(|it| it.max(START)).fold(max_messages, usize::min);
-                Concurrency::up_to(max, spare.clone(), &*subscription.clock)
-            }
+            None => Concurrency::fixed(max_messages.min(subscription.settings.concurrency), finder),
+            Some(spare) => Concurrency::up_to(max_messages, spare, clock, finder),
         };
         Self {
             concurrency,
@@ -247,6 +244,18 @@ impl Limits {
     /// Whether the next messages will probably need calls, and so room in the sandbox.
     pub(crate) fn messages_need_calls(&self) -> bool {
         self.messages_without_call.load(Relaxed) < MIN_MESSAGES_WITHOUT_CALL
+    }
+
+    /// What the status shows of a found concurrency.
+    pub(crate) fn found_concurrency(&self) -> Option<FoundConcurrency> {
+        let mut found = self.concurrency.found()?;
+        // The rule can't tell the wait for a rate limit from a slow server.
+        if found.held_by == Some(HeldBy::SlowerCalls)
+            && self.rate_limiters.iter().any(|limiter| limiter.delays_calls())
+        {
+            found.held_by = Some(HeldBy::Rate);
+        }
+        Some(found)
     }
 
     /// The maximum number of messages in progress.

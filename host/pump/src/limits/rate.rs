@@ -85,6 +85,11 @@ impl RateLimiter {
         usize::try_from(time.as_nanos() / self.interval().as_nanos() + 1).unwrap_or(usize::MAX)
     }
 
+    /// Whether a call is waiting for its start.
+    pub(crate) fn delays_calls(&self) -> bool {
+        self.next_call.try_lock().is_err()
+    }
+
     /// How long a received message may have to wait for its call.
     pub(crate) fn max_wait(&self) -> Duration {
         (LOOKAHEAD + self.interval()) * MAX_COMPETING_RECEIVES

@@ -11,6 +11,8 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 pub struct SharedLimit {
     permits: Arc<Semaphore>,
     max: AtomicUsize,
+    /// The permits above a lowered limit, until all of them have come back.
+    surplus: Arc<AtomicUsize>,
     /// The number of callers in [`SharedLimit::acquire`].
     waiting: AtomicUsize,
     wanted: Notify,
@@ -24,6 +26,7 @@ impl SharedLimit {
         Self {
             permits: Arc::new(Semaphore::new(max)),
             max: AtomicUsize::new(max),
+            surplus: Arc::default(),
             waiting: AtomicUsize::new(0),
             wanted: Notify::new(),
         }
@@ -49,13 +52,20 @@ impl SharedLimit {
         let surplus = u32::try_from(before.saturating_sub(max)).unwrap_or(u32::MAX);
         // To lower the limit, take permits out of circulation as running calls return them.
         if surplus > 0 {
-            let permits = self.permits.clone();
+            let (permits, total) = (self.permits.clone(), self.surplus.clone());
+            total.fetch_add(before - max, Ordering::SeqCst);
             tokio::spawn(async move {
                 if let Ok(surplus) = permits.acquire_many(surplus).await {
                     surplus.forget();
                 }
+                total.fetch_sub(before - max, Ordering::SeqCst);
             });
         }
+    }
+
+    /// At most this many permits above the limit are still in use.
+    pub(crate) fn surplus(&self) -> usize {
+        self.surplus.load(Ordering::SeqCst)
     }
 
     /// Waits for a permit. Callers get permits in the order in which they came.

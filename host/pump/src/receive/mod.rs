@@ -9,11 +9,13 @@
 mod capacity;
 pub(crate) mod open;
 
+use std::convert::Infallible;
+use std::future::pending;
 use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::concurrency::Turn;
+use pumphouse_contract::concurrency::{START, Turn};
 use pumphouse_contract::ports::{Event, ReceiveError, ReceiveRequest};
 use pumphouse_contract::{Backoff, Delivery, Jitter, Mono};
 use tokio::sync::{Mutex, MutexGuard, OwnedSemaphorePermit};
@@ -41,6 +43,8 @@ const RATE_WINDOW: Duration = Duration::from_millis(100);
 const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(200);
 /// How often to check whether a used-up quota has room again.
 const QUOTA_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a pump that can't receive checks whether it still needs its concurrency.
+const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 /// The delays between failed receives.
 const RECEIVE_BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(200),
@@ -105,7 +109,19 @@ impl Receiver {
             biased;
             () = self.context.signals.stop_receiving.cancelled() => None,
             permit = self.wait_for_permit() => Some(permit),
+            never = self.let_concurrency_shrink() => match never {},
         }
+    }
+
+    /// Lets the rule see that its concurrency isn't used, for example during a pause. Other
+    /// subscriptions can then grow instead.
+    async fn let_concurrency_shrink(&self) -> Infallible {
+        let concurrency = &self.context.limits.concurrency;
+        while concurrency.found().is_some_and(|it| it.limit > START || it.held_by.is_some()) {
+            sleep(IDLE_INTERVAL).await;
+            concurrency.pass_time(self.context.now());
+        }
+        pending().await
     }
 
     async fn wait_for_permit(&self) -> ReceivePermit<'_> {

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use pumphouse_contract::Outcome;
 use pumphouse_contract::concurrency::{FoundConcurrency, HeldBy, START, Trouble};
-use pumphouse_pump::{Pump, SharedLimit, SpareCalls};
+use pumphouse_contract::settings::Rate;
+use pumphouse_pump::{Pump, RateLimiter, SharedLimit, SpareCalls};
 use tokio::time::sleep;
 
 use crate::common::{CAPABILITIES, FakeHandler, Setup, always, counting_concurrency, setup, stop};
@@ -23,7 +24,7 @@ fn spare(calls: usize) -> Arc<SpareCalls> {
 /// A subscription whose broker takes 20 ms for a request, and has this many messages.
 fn with_backlog(handler: FakeHandler, spare: Arc<SpareCalls>, messages: usize) -> Setup {
     let mut setup = setup(CAPABILITIES, START, handler);
-    setup.subscription.spare_calls = Some(spare);
+    setup.subscription.spare_calls = Some(vec![spare]);
     *setup.source.receive_delay.lock().unwrap() = Duration::from_millis(20);
     *setup.source.settle_delay.lock().unwrap() = Duration::from_millis(20);
     (0..messages).for_each(|n| setup.source.publish(&n.to_string(), None));
@@ -75,7 +76,7 @@ async fn c_22_it_does_not_grow_without_a_backlog() {
 async fn c_22_subscriptions_share_the_spare_calls_of_their_tenant() {
     let spare = spare(60);
     let [first, second] =
-        [(); 2].map(|()| with_backlog(counting_concurrency(CALL).0, spare.clone(), 2_500));
+        [(); 2].map(|()| with_backlog(counting_concurrency(CALL).0, spare.clone(), 3_500));
 
     let first = first.start();
     assert_eq!(found_after(&first, 8).await.limit, START + 60);
@@ -83,16 +84,50 @@ async fn c_22_subscriptions_share_the_spare_calls_of_their_tenant() {
     assert_eq!(found_after(&second, 8).await.limit, START + 30);
     assert_eq!(found_after(&first, 0).await.limit, START + 30);
 
-    stop(&first).await;
-    drop(first);
-    assert_eq!(found_after(&second, 10).await.limit, START + 60);
+    first.pause();
+    assert_eq!(found_after(&second, 22).await.limit, START + 60);
+}
+
+/// Its calls take 500 ms, except for those of the messages from 400 to 459, which take two minutes.
+fn with_long_calls(spare: Arc<SpareCalls>) -> Setup {
+    let handler = FakeHandler::new(|id, _| async move {
+        let is_long = (400..460).contains(&id.parse().unwrap());
+        sleep(if is_long { Duration::from_mins(2) } else { CALL }).await;
+        Ok(Outcome::Ack)
+    });
+    with_backlog(handler, spare, 3_000)
 }
 
 #[tokio::test(start_paused = true)]
-async fn c_22_it_stays_within_the_connections_to_the_handlers_database() {
+async fn c_22_spare_calls_are_free_again_only_when_their_calls_have_ended() {
+    let spare = spare(44);
+    let first = with_long_calls(spare.clone()).start();
+    sleep(Duration::from_secs(30)).await;
+    assert_eq!(first.status().in_flight, 60);
+
+    let second = with_backlog(counting_concurrency(CALL).0, spare, 1_000).start();
+    assert_eq!(found_after(&second, 10).await.limit, START);
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_22_a_replacement_continues_at_the_found_number() {
+    let setup = with_long_calls(spare(80));
+    let old = setup.start();
+    assert_eq!(found_after(&old, 12).await.limit, 96);
+
+    old.retire();
+    let _new = Pump::start_replacement(old.handover(), setup.subscription.clone(), false);
+    let before = setup.source.left();
+    sleep(Duration::from_secs(5)).await;
+    // The 36 slots next to the long calls can handle 346.
+    assert!((250..=400).contains(&(before - setup.source.left())));
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_22_a_rate_limit_is_named_as_the_reason() {
     let mut setup = with_backlog(counting_concurrency(CALL).0, spare(100), 1_000);
-    setup.binding().grants.max_connections = Some(24);
-    assert_eq!(found_after(&setup.start(), 10).await.limit, 24);
+    setup.subscription.rate_limiters = vec![Arc::new(RateLimiter::new(Rate::PerSecond(40)))];
+    assert_eq!(found_after(&setup.start(), 15).await.held_by, Some(HeldBy::Rate));
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use pumphouse_config::{Config, Endpoint, RejectionDestination, Subscription};
+use pumphouse_config::{Config, Endpoint, LimitName, RejectionDestination, Subscription};
 use pumphouse_contract::SubscriptionInfo;
 use pumphouse_contract::scopes::Scopes;
 use pumphouse_contract::store::StoreError;
@@ -33,8 +33,7 @@ pub(crate) struct ActiveConfig {
     pub(crate) tenant_data: Arc<TenantData>,
     /// The limits on concurrent calls, by the name of the tenant or handler.
     pub(crate) limits: BTreeMap<String, Arc<SharedLimit>>,
-    /// By the name of the tenant.
-    pub(crate) spare_calls: BTreeMap<String, Arc<SpareCalls>>,
+    pub(crate) spare_calls: BTreeMap<LimitName, Arc<SpareCalls>>,
     pub(crate) rate_limiters: BTreeMap<RateOwner, Arc<RateLimiter>>,
     /// Each subscription's source, limits and retry settings, from the configuration alone. The
     /// warnings about risky settings are based on them.
@@ -67,11 +66,11 @@ impl ActiveConfig {
             limit.set_max(max);
             Some((name.clone(), limit))
         });
-        let spare_calls = config.spare_calls().into_iter().map(|(tenant, calls)| {
-            let reused = old.and_then(|old| old.spare_calls.get(tenant)).cloned();
+        let spare_calls = config.spare_calls().into_iter().map(|(limit, calls)| {
+            let reused = old.and_then(|old| old.spare_calls.get(&limit)).cloned();
             let spare = reused.unwrap_or_default();
             spare.set(calls);
-            (tenant.to_owned(), spare)
+            (limit, spare)
         });
         let spare_calls = spare_calls.collect();
         let (limits, rate_limiters) = (limits.collect(), rate_limiters(&config, membership, old));

@@ -111,8 +111,9 @@ impl Assembler<'_> {
         let rate_owners =
             [RateOwner::Subscription(name.clone()), RateOwner::Tenant(tenant.clone())];
         let rate_limiters = rate_owners.iter().filter_map(|owner| active.rate_limiters.get(owner));
-        let spare_calls =
-            if subscription.finds_concurrency { active.spare_calls.get(tenant) } else { None };
+        let spare_calls = active.config.growth_limits(subscription).map(|limits| {
+            limits.iter().filter_map(|limit| active.spare_calls.get(limit)).cloned().collect()
+        });
         // Only one host at a time runs a tenant on a plan, so no other must learn of its holds.
         let shares_holds = factory.store.cluster.is_some() && shared_names.is_none();
         Some(Subscription {
@@ -125,7 +126,7 @@ impl Assembler<'_> {
             routing,
             sinks: self.with_index(endpoints.sinks),
             limits: active.limits.get(tenant).into_iter().cloned().collect(),
-            spare_calls: spare_calls.cloned(),
+            spare_calls,
             rate_limiters: rate_limiters.cloned().collect(),
             on_hold: shares_holds.then(|| factory.membership.on_hold(name)),
             observer,

@@ -456,7 +456,8 @@ async fn failing_servers_are_listed_without_paths_and_secrets() {
     }
     run(&handler, &plan("LocalHost:1", "")).await;
 
-    let advice = "set the subscription's `messages_rate`, or let the handler call `hold`";
+    let advice =
+        "set the subscription's `messages_rate` or `concurrency`, or let the handler call `hold`";
     let expected = [
         ("[secret server]:1 refused the connection".to_owned(), 1),
         (format!("{broken} answered 503"), 1),

@@ -17,7 +17,7 @@ const KEEP_FOR: Duration = Duration::from_mins(15);
 const MAX_SERVER_BYTES: usize = 260;
 
 const RATE_ADVICE: &str =
-    "; set the subscription's `messages_rate`, or let the handler call `hold`";
+    "; set the subscription's `messages_rate` or `concurrency`, or let the handler call `hold`";
 
 /// The most recent failure comes first.
 #[derive(Debug, Default)]
