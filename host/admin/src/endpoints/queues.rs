@@ -12,7 +12,7 @@ use utoipa::IntoParams;
 use crate::access::caller::Caller;
 use crate::http::body::{JsonBody, MAX_LARGE_BYTES};
 use crate::http::response::{ApiError, ApiResult, json_response};
-use crate::json::{JsonMessage, MessageId, MessageList, Problem};
+use crate::json::{JsonMessage, MessageBatch, MessageId, MessageList, Problem};
 use crate::ports::AdminPorts;
 use crate::publishing::{MAX_BATCH_MESSAGES, PublishedBatch};
 
@@ -38,7 +38,7 @@ pub(crate) async fn publish(
 }
 
 /// Publishes up to 100 messages to an embedded queue, in their order
-#[utoipa::path(post, path = "/v1/queues/{queue}/batches", request_body = MessageList,
+#[utoipa::path(post, path = "/v1/queues/{queue}/batches", request_body = MessageBatch,
     responses((status = OK, description = "The result of each message", body = PublishedBatch), Problem))]
 pub(crate) async fn publish_batch(
     caller: Caller,
@@ -55,7 +55,7 @@ pub(crate) async fn publish_batch(
 }
 
 pub(super) async fn read_batch(body: JsonBody, max_bytes: usize) -> ApiResult<Vec<Outgoing>> {
-    let MessageList { messages } = body.read_up_to(max_bytes).await?;
+    let MessageBatch { messages } = body.read_up_to(max_bytes).await?;
     if !(1..=MAX_BATCH_MESSAGES).contains(&messages.len()) {
         let error =
             format!("the batch has {} messages; send 1 to {MAX_BATCH_MESSAGES}", messages.len());

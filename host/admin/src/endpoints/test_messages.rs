@@ -11,7 +11,7 @@ use super::queues::read_batch;
 use crate::access::caller::Caller;
 use crate::http::body::{JsonBody, MAX_LARGE_BYTES};
 use crate::http::response::{ApiError, ApiResult, json_response};
-use crate::json::{JsonMessage, MessageList, Problem};
+use crate::json::{JsonMessage, MessageBatch, Problem};
 use crate::ports::{Published, TestMessageError};
 use crate::publishing::{MAX_BATCH_MESSAGES, PublishedBatch};
 
@@ -56,7 +56,7 @@ pub(crate) async fn publish_test_message(
 ///
 /// Messages with the same ordering key keep their order. For a tenant, each counts like a request
 /// with one message.
-#[utoipa::path(post, path = "/v1/subscriptions/{name}/batches", request_body = MessageList,
+#[utoipa::path(post, path = "/v1/subscriptions/{name}/batches", request_body = MessageBatch,
     responses((status = OK, description = "The result of each message", body = PublishedBatch), Problem))]
 pub(crate) async fn publish_test_batch(
     caller: Caller,

@@ -24,6 +24,14 @@ pub struct MessageList {
     pub messages: Vec<JsonMessage>,
 }
 
+/// Messages to publish.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct MessageBatch {
+    /// In the order in which they are published.
+    #[schema(min_items = 1, max_items = 100)]
+    pub messages: Vec<JsonMessage>,
+}
+
 /// A message as JSON. Every field is optional.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields, expecting = "a message")]

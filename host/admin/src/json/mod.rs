@@ -28,7 +28,7 @@ pub use deliveries::{
 pub use failed_requests::FailedRequest;
 pub use jobs::{DiscardRequest, JobList, RedriveRequest, RunningJob, ScanRequest};
 pub use last_error::LastError;
-pub use message::{InvalidMessage, JsonMessage, MessageId, MessageList};
+pub use message::{InvalidMessage, JsonMessage, MessageBatch, MessageId, MessageList};
 pub(crate) use problem::PROBLEM_JSON;
 pub use problem::Problem;
 pub use status::{

@@ -1,7 +1,7 @@
 //! Sends the messages of `pumphouse publish` to their broker, directly or through a host.
 
 use anyhow::{Context, Result, bail};
-use pumphouse_admin::{MAX_BATCH_MESSAGES, MessageList, PublishResult, PublishedBatch};
+use pumphouse_admin::{MAX_BATCH_MESSAGES, MessageBatch, PublishResult, PublishedBatch};
 use pumphouse_config::{Config, Endpoint, SourceConfig};
 use pumphouse_contract::{Message, Outgoing};
 use pumphouse_runtime::Connections;
@@ -118,7 +118,7 @@ fn post<'a>(
     path: &str,
     messages: impl Iterator<Item = &'a Message>,
 ) -> Result<PublishedBatch> {
-    let list = MessageList { messages: messages.map(to_request).collect::<Result<_>>()? };
+    let list = MessageBatch { messages: messages.map(to_request).collect::<Result<_>>()? };
     match client.post(path, &list) {
         Err(error) if error.downcast_ref().is_some_and(|it: &NoAnswer| it.may_have_arrived) => {
             let results =

@@ -138,6 +138,10 @@ impl Names {
             "deploy" => vec![(format!("?digest={}", "0".repeat(64)), json!("no component"))],
             "roll_back" => bodies(&[json!({}), json!({ "version": "1" })]),
             "publish" | "publish_test_message" => bodies(&[json!({ "body": "" })]),
+            "publish_batch" | "publish_test_batch" => {
+                bodies(&[json!({ "messages": [{ "body": "" }] })])
+            }
+            "read_dead_letters" => queries(&[&format!("ids={dead_letter}")]),
             "set_setting" | "set_secret" => bodies(&[json!({ "value": "long enough" })]),
             "add_tenant" => bodies(&[json!({ "plan": "free" })]),
             "create_token" => bodies(&[json!({ "role": "operate" })]),

@@ -49,7 +49,7 @@ fn tail_and_status_show_successes_and_failures() {
     host.wait_until(TIMEOUT, "the rejection", || shown().contains("rejected"));
     host.wait_until_settled(TIMEOUT);
     let status = env.command("status", &[]).ok().stdout;
-    assert_line(&status, &["work running ", "/s 0 0 16 1 0 2 1 acme/work"]);
+    assert_line(&status, &["work running ", "/s 0 0 48 1 0 2 1 acme/work"]);
     assert_line(&status, &["tenants.acme.limits.concurrency limits the concurrency of work to 48"]);
     assert_line(&status, &["acme/work", "Z 2 ", "boom"]);
     assert_line(&status, &["error: acme/work has 1 dead letter; run `pumphouse dead-letters`"]);
