@@ -226,7 +226,7 @@ impl Rule {
 
     fn end_measurement(&mut self, round: Averages, max: usize, now: Duration) {
         self.measurement_period = MEASUREMENT_PERIOD;
-        while self.measurement_period < self.round.age(now) * MIN_PERIOD_FACTOR {
+        while self.measurement_period < round.time_at(START) * MIN_PERIOD_FACTOR {
             self.measurement_period *= 2;
         }
 

@@ -50,6 +50,7 @@ pub(super) struct Averages {
     waited: Duration,
     call: Duration,
     failure_share: f64,
+    turns: usize,
     /// Whether most turns had a backlog.
     pub(super) has_backlog: bool,
     /// The number of messages in progress.
@@ -107,6 +108,7 @@ impl Round {
             call: sums.call.div_f64(turns),
             // A short round without a failure doesn't show that there are none.
             failure_share: (sums.failures + 1) as f64 / turns,
+            turns: sums.turns,
             has_backlog: sums.with_backlog * 2 > sums.turns,
             in_use: sums.duration.div_duration_f64(time),
             waiting: sums.waited.div_duration_f64(time),
@@ -142,6 +144,11 @@ impl Averages {
             call: self.call.min(other.call),
             ..self
         }
+    }
+
+    /// How long these turns and their warm-up take at this limit, without idle time between them.
+    pub(super) fn time_at(&self, limit: usize) -> Duration {
+        self.duration.mul_f64(self.turns as f64 / limit as f64 + 1.0)
     }
 
     /// Whether the base is out of date, for example because a server's cache is warm now.
