@@ -5,7 +5,6 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
 use futures_util::{FutureExt, StreamExt, stream};
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
@@ -133,8 +132,12 @@ impl DeadLetters for DeadLetterService {
                 bytes += if *size == 0 { max_bytes } else { *size };
                 bytes <= max_bytes
             });
-            let ids = ids.into_iter().take(fitting.count().max(1));
-            try_join_all(ids.map(|id| self.get(id))).await
+            let ids = Vec::from_iter(ids.into_iter().take(fitting.count().max(1)));
+            // Only a message whose size is unknown can be in memory, and that comes alone.
+            if let [id] = &*ids {
+                return Ok(vec![self.get(id.clone()).await?]);
+            }
+            self.context.index.get_each(ids).await
         })
     }
 

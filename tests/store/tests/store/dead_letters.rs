@@ -29,6 +29,7 @@ on_every_store!(
     a_page_can_have_only_one_destination,
     lists_and_groups_have_what_the_filter_matches,
     duplicates_can_be_selected,
+    several_dead_letters_come_in_the_order_of_their_ids,
     the_sizes_of_messages_come_in_the_order_of_their_ids,
     t_7_a_commit_is_stored_and_no_text_can_forge_it,
     an_owner_has_only_its_own_and_the_unnamed_entries_of_its_destinations,
@@ -152,6 +153,16 @@ async fn t_7_a_commit_is_stored_and_no_text_can_forge_it(hosts: Hosts) {
         let letter = index.get(id.clone()).await.unwrap().unwrap();
         assert_eq!(letter.entry.is_committed, is_committed);
     }
+}
+
+async fn several_dead_letters_come_in_the_order_of_their_ids(hosts: Hosts) {
+    let entries = add(&hosts.a, vec![plain("a", 1), plain("b", 2)]).await;
+    let (a, b) = (entries[0].id.as_str(), entries[1].id.as_str());
+
+    let ids = [b, "unknown", "a", b].map(str::to_owned);
+    let letters = hosts.a.dead_letters.get_each(ids.into()).await.unwrap();
+    let found = Vec::from_iter(letters.iter().map(|letter| Some(&*letter.as_ref()?.entry.id)));
+    assert_eq!(found, [Some(b), None, Some(a), Some(b)]);
 }
 
 async fn duplicates_can_be_selected(hosts: Hosts) {

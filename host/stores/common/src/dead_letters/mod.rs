@@ -111,7 +111,12 @@ pub trait Index: Send + Sync {
 
     /// Returns a dead letter with its message, unless it was redriven or discarded. `id` is the
     /// dead letter's id, or that of the original message.
-    fn get(&self, id: String) -> StoreResult<'_, Option<DeadLetter>>;
+    fn get(&self, id: String) -> StoreResult<'_, Option<DeadLetter>> {
+        Box::pin(async { Ok(self.get_each(vec![id]).await?.pop().flatten()) })
+    }
+
+    /// Like [`Self::get`] for each id, in order.
+    fn get_each(&self, ids: Vec<String>) -> StoreResult<'_, Vec<Option<DeadLetter>>>;
 
     /// Changes the state of dead letters. If the new state is `Resolved` or `Removed`, also deletes
     /// the index's copies of their messages.

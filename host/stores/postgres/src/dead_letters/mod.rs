@@ -205,8 +205,8 @@ impl Index for PostgresIndex {
         Box::pin(async move { query::counts(self.caught_up().await, Some(destinations)).await })
     }
 
-    fn get(&self, id: String) -> StoreResult<'_, Option<DeadLetter>> {
-        Box::pin(async move { query::letter(self.caught_up().await, &id).await })
+    fn get_each(&self, ids: Vec<String>) -> StoreResult<'_, Vec<Option<DeadLetter>>> {
+        Box::pin(async move { query::letters(self.caught_up().await, &ids).await })
     }
 
     fn set_state<'a>(

@@ -84,16 +84,26 @@ pub(super) async fn message_sizes(database: &Database, ids: &[String]) -> Result
     rows.iter().map(|row| Ok(row.unsigned("size")?.try_into().unwrap_or(usize::MAX))).collect()
 }
 
-/// The dead letter with this id, or else one whose original message has the id. Finds only those
-/// whose message is stored.
-pub(super) async fn letter(database: &Database, id: &str) -> Result<Option<DeadLetter>> {
+/// For each id, the dead letter that has it, or else one whose original message has it. Finds only
+/// those whose message is stored.
+pub(super) async fn letters(
+    database: &Database,
+    ids: &[String],
+) -> Result<Vec<Option<DeadLetter>>> {
     let statement = format!(
-        "SELECT {ENTRY_COLUMNS}, share, envelope, body FROM pumphouse.dead_letters
-        WHERE (id = $1 OR message_id = $1) AND size IS NOT NULL
-        ORDER BY id != $1, state, sequence LIMIT 1"
+        "SELECT found.* FROM unnest($1::bytea[]) WITH ORDINALITY AS list (wanted, place)
+        LEFT JOIN LATERAL (
+            SELECT {ENTRY_COLUMNS}, share, envelope, body FROM pumphouse.dead_letters
+            WHERE (id = wanted OR message_id = wanted) AND size IS NOT NULL
+            ORDER BY id != wanted, state, sequence LIMIT 1
+        ) AS found ON true ORDER BY place"
     );
-    let rows = database.query(&statement, &[&id.as_bytes()]).await?;
-    rows.first().map(|row| read_letter(database, row)).transpose()
+    let rows = database.query(&statement, &[&all_as_bytes(ids)]).await?;
+    let read = |row: &Row<'_>| {
+        let is_found = row.get::<Option<&[u8]>>("id")?.is_some();
+        is_found.then(|| read_letter(database, row)).transpose()
+    };
+    rows.iter().map(read).collect()
 }
 
 pub(super) async fn page(

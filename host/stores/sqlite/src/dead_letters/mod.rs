@@ -301,9 +301,10 @@ impl Index for SqliteIndex {
         self.read(move |sql| query::counts(sql, Some(&destinations)))
     }
 
-    fn get(&self, id: String) -> StoreResult<'_, Option<DeadLetter>> {
-        self.transaction(|sql| {
-            sql.prepare_cached(SELECT_LETTER)?.query_row([id], read_letter).optional()
+    fn get_each(&self, ids: Vec<String>) -> StoreResult<'_, Vec<Option<DeadLetter>>> {
+        self.transaction(move |sql| {
+            let mut select = sql.prepare_cached(SELECT_LETTER)?;
+            ids.iter().map(|id| select.query_row([id], read_letter).optional()).collect()
         })
     }
 
