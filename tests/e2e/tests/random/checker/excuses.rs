@@ -25,6 +25,9 @@ pub(super) enum Excuse {
     DeadlineWhileFrozen,
     /// The host was killed during three calls for the message (rule C-17).
     KilledHosts,
+    /// The message ended its database connection, and RocketMQ's lease ran out before the host
+    /// could tell that from an outage (rule T-4).
+    TakenForOutage,
     /// A step made the destination refuse the message's event.
     RefusedEvent,
     /// The mark of the original had expired when its duplicate came.

@@ -22,6 +22,8 @@ const MAX_NEIGHBOUR_WAIT_SECONDS: f64 = 12.0;
 const FAILURES_UNTIL_BLAME: usize = 3;
 /// How often hosts must die during a message's calls before one may reject it (rule C-17).
 const KILLS_UNTIL_BLAME: usize = 3;
+/// How often a message may end its database connection before a host blames it (rule T-4).
+const INTERRUPTIONS_UNTIL_BLAME: usize = 3;
 /// A call's deadline starts up to this long before the handler logs the call.
 const START_SECONDS: i64 = 1;
 
@@ -110,11 +112,29 @@ fn the_limit_ends_retries(checker: &mut Checker<'_>, history: &History, calls: &
             (Excuse::LostOutcome, checker.is_interrupted(between)),
             (Excuse::WorkerFault, checker.worker_faults(&failed.handler, between) > 0),
             (Excuse::Release, checker.is_affected(Effect::Releases, between)),
+            (Excuse::TakenForOutage, is_taken_for_outage(checker, calls, failed)),
         ]);
         if !checker.accept(excuse) {
             checker.fail_call("a handler was called after its last chance", next);
         }
     }
+}
+
+/// Whether the host has yet to blame the message for ending its connection. A host that can extend
+/// the lease repeats such a call within the delivery, so only RocketMQ's count rises meanwhile.
+fn is_taken_for_outage(checker: &Checker<'_>, calls: &[&Call], failed: &Call) -> bool {
+    let is_remembered = |call: &&&Call| {
+        let since = Period { from: call.time(), to: failed.time() };
+        call.host == failed.host
+            && call.failure == Some(Failure::Connection)
+            && since.from <= since.to
+            && !checker.journal.has(Effect::Releases, since)
+            && !checker.journal.has(Effect::Interrupts, since)
+    };
+
+    checker.features.is_on("rocketmq")
+        && failed.failure == Some(Failure::Connection)
+        && calls.iter().filter(is_remembered).count() < INTERRUPTIONS_UNTIL_BLAME
 }
 
 fn other_subscriptions_go_on(checker: &mut Checker<'_>, calls: &[&Call]) {
