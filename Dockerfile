@@ -16,8 +16,8 @@ WORKDIR /source
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/source/target \
-    cargo build --locked --release --package pumphouse --no-default-features --features "$FEATURES" \
-    && cp target/release/pumphouse /pumphouse \
+    cargo build --locked --profile fast --package pumphouse --no-default-features --features "$FEATURES" \
+    && cp target/fast/pumphouse /pumphouse \
     && cargo run --locked --package xtask -- dist --notices > /THIRD-PARTY-NOTICES \
     && mkdir /empty
 

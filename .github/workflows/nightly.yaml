@@ -56,7 +56,7 @@ jobs:
 
   customers:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 240
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
@@ -64,7 +64,7 @@ jobs:
 
   defaults:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 240
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
@@ -148,7 +148,7 @@ jobs:
 
   packages:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 240
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup

@@ -20,14 +20,14 @@ jobs:
         # The program may need a glibc as new as the runner's. xtask/src/dist/npm.rs lists the same platforms.
         runner: [ubuntu-22.04, ubuntu-22.04-arm, macos-15]
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 120
+    timeout-minutes: 240
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: cargo xtask dist
       - name: Check that the tag is the version
         if: github.ref_type == 'tag'
-        run: target/release/pumphouse --version | grep -F "pumphouse ${GITHUB_REF_NAME#v} ("
+        run: target/fast/pumphouse --version | grep -F "pumphouse ${GITHUB_REF_NAME#v} ("
       - name: Call a handler
         run: |
           npm install --global ./target/dist/pumphouse-*-*64.tgz
@@ -48,7 +48,7 @@ jobs:
           - { runner: ubuntu-24.04, arch: amd64 }
           - { runner: ubuntu-24.04-arm, arch: arm64 }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 120
+    timeout-minutes: 240
     steps:
       - uses: actions/checkout@v5
       - run: docker build --tag pumphouse:${{ matrix.arch }} .

@@ -57,14 +57,14 @@ pub(crate) fn print_notices() -> Result<()> {
 
 fn build() -> Result<PathBuf> {
     let target = std::path::absolute(target())?;
-    let mut build = cargo(&["build", "--locked", "--release", "--package", "pumphouse"]);
+    let mut build = cargo(&["build", "--locked", "--profile", "fast", "--package", "pumphouse"]);
     build.args(["--features", FEATURES]).env("LIBZ_SYS_STATIC", "1");
     if cfg!(target_os = "macos") {
         // Without this, the compiled C libraries would require this machine's version of macOS.
         build.env("MACOSX_DEPLOYMENT_TARGET", "11.0");
     }
     run(build.arg("--target-dir").arg(&target))?;
-    Ok(target.join("release/pumphouse"))
+    Ok(target.join("fast/pumphouse"))
 }
 
 fn checksums(folder: &Path) -> Result<String> {

@@ -58,7 +58,7 @@ test "$1" = build
 test -f Cargo.lock
 test -f host/cli/Cargo.toml
 case "$*" in
-    *--release*) folder=target/release ;;
+    *"--profile fast"*) folder=target/fast ;;
     *) folder=target/debug ;;
 esac
 mkdir -p $folder
