@@ -47,23 +47,24 @@ fn measure(arguments: &[&str]) -> Option<Result<()>> {
 }
 
 fn with_test_handlers(arguments: &[&str]) -> Result<()> {
-    guests::build_some(&["bench", "conformance"])?;
+    guests::build_some(&["bench", "bench-spin", "conformance"])?;
     everyday(arguments)
 }
 
-/// Measures the program in `PUMPHOUSE_BINARY`, or else a release build with only the measured brokers.
+/// Measures the program in `PUMPHOUSE_BINARY`, or else the packages' build with only the measured
+/// brokers.
 fn everyday(arguments: &[&str]) -> Result<()> {
     let mut bench = run::cargo(&["run", "-p", "pumphouse-bench-everyday", "--"]);
     let binary = match std::env::var_os(BINARY_VARIABLE) {
         Some(binary) => std::path::absolute(binary)?,
         None => {
-            let mut build = run::cargo(&["build", "--release", "-p", "pumphouse"]);
+            let mut build = run::cargo(&["build", "--profile", "fast", "-p", "pumphouse"]);
             run::run(build.args([
                 "--no-default-features",
                 "--features",
                 "sqs,pubsub,pgmq,rabbitmq,kafka,redis,postgres",
             ]))?;
-            run::target().join("release/pumphouse")
+            run::target().join("fast/pumphouse")
         }
     };
     run::run(bench.args(arguments).env(BINARY_VARIABLE, binary))
@@ -75,6 +76,6 @@ fn in_process(arguments: &[&str]) -> Result<()> {
     if arguments.is_empty() || arguments.contains(&"instances") {
         guests::build_small_handlers()?;
     }
-    let mut bench = run::cargo(&["run", "--release", "-p", "pumphouse-bench", "--"]);
+    let mut bench = run::cargo(&["run", "--profile", "fast", "-p", "pumphouse-bench", "--"]);
     run::run(bench.args(arguments))
 }

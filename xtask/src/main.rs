@@ -73,8 +73,9 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            compare the cost of a message in a short queue and in a long one
   bench customers [rate|store|delay|poll|flood|many]... [--quick]
                            measure a host with 10,000 tenants on a plan; `many` needs root
-  bench defaults [speed|protection|commands [PART_OF_LABEL...]] [--quick]
-                           measure hosts without `concurrency`, and time the commands for many messages
+  bench defaults [speed|spin|protection|commands [PART_OF_LABEL...]] [--quick]
+                           measure hosts without `concurrency`, and time the commands;
+                           `spin` compares with the SQS trigger of Spin whose path is in PUMPHOUSE_SPIN
   bench chart              draw the README's chart from docs/results/benchmarks.md;
                            the other `bench` commands redraw it too, if you pass `--write`
   hostile [NAME|--missing] measure the attacks of hostile handlers, and write docs/results/hostile.md;

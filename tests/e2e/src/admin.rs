@@ -106,7 +106,7 @@ fn try_request(
         body => agent().run(request.body(body.to_string()).expect("a request")),
     };
     let mut response = answer?;
-    let text = response.body_mut().read_to_string()?;
+    let text = response.body_mut().with_config().lossy_utf8(true).read_to_string()?;
     Ok(Response { status: response.status().as_u16(), text })
 }
 

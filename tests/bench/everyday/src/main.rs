@@ -37,7 +37,7 @@ use crate::throughput::Outcome;
 
 const USAGE: &str = "usage: pumphouse-bench-everyday GROUP_OR_ROW... [--quick] [--write]
        pumphouse-bench-everyday customers [rate|store|delay|poll|flood|many]... [--quick]
-       pumphouse-bench-everyday defaults [speed|protection|commands [PART_OF_LABEL...]] [--quick]
+       pumphouse-bench-everyday defaults [speed|spin|protection|commands [PART_OF_LABEL...]] [--quick]
 
   PUMPHOUSE_BINARY       the program to measure; it needs the features of the rows' brokers
   PUMPHOUSE_BASELINE     another pumphouse program to compare it with

@@ -4,6 +4,7 @@
 mod commands;
 mod protection;
 mod speed;
+mod spin;
 mod stage;
 
 use anyhow::{Result, ensure};
@@ -15,6 +16,7 @@ pub(crate) fn run(names: &[String], is_quick: bool) -> Result<()> {
     let setup = Setup::new(is_quick)?;
     let all: [(&str, fn(&Setup, &[String]) -> Result<()>); _] = [
         ("speed", speed::measure),
+        ("spin", spin::measure),
         ("protection", protection::measure),
         ("commands", commands::measure),
     ];

@@ -7,7 +7,7 @@ use anyhow::Result;
 use serde_json::{Value, json};
 
 use super::is_selected;
-use super::stage::{Stage, number};
+use super::stage::{FINDING_TIME, Job, Stage, number};
 use crate::rows::{RUST_FETCH, Runner};
 use crate::setup::Setup;
 
@@ -18,11 +18,11 @@ const SIZES: [(usize, u32, u32); 2] = [(1, 20, 50), (3, 100, 150)];
 const DELAYS: [(&str, bool, [u32; 3]); 3] =
     [("constant", false, [50; 3]), ("varying", true, [50; 3]), ("jumping", false, [50, 150, 50])];
 
-const FINDING_TIME: Duration = Duration::from_secs(10);
 const THIRD: Duration = Duration::from_secs(10);
 
 pub(super) fn measure(setup: &Setup, names: &[String]) -> Result<()> {
     let mut stage = Stage::new(setup)?;
+    let job = Job::build(setup, Runner::Pumphouse, RUST_FETCH)?;
     let scale = |time: Duration| if setup.is_quick { time / 5 } else { time };
 
     for (hosts, workers, capacity) in SIZES {
@@ -34,7 +34,7 @@ pub(super) fn measure(setup: &Setup, names: &[String]) -> Result<()> {
 
             let mut run = |limit: Value| {
                 stage.service.call("reset", json!([delays[0], varies, limit]))?;
-                let _hosts = stage.start(Runner::Pumphouse, RUST_FETCH, None, hosts)?;
+                let _hosts = stage.start(&job, hosts)?;
                 sleep(scale(FINDING_TIME));
                 let before = stage.service.call("counts", Value::Null)?;
                 for delay in delays {

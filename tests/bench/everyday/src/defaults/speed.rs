@@ -1,13 +1,11 @@
 //! Compares the rate without `concurrency` with that of fixed numbers.
 
-use std::thread::sleep;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
-use serde_json::{Value, json};
+use anyhow::{Context, Result};
 
 use super::is_selected;
-use super::stage::{Stage, TENANT_LIMIT, number};
+use super::stage::{FINDING_TIME, Job, Stage, TENANT_LIMIT, Turn};
 use crate::rows::{Handler, JS_FETCH, RUST_FETCH, RUST_PARSE, RUST_PUBLISH, Runner};
 use crate::setup::Setup;
 use crate::throughput::median;
@@ -23,15 +21,7 @@ const JOBS: [(&str, Handler, u32); 5] = [
 
 /// Processor times are compared at this concurrency.
 const MIDDLE: u32 = 256;
-const FINDING_TIME: Duration = Duration::from_secs(10);
 const RAMP_UP: Duration = Duration::from_secs(3);
-const MEASURED_TIME: Duration = Duration::from_secs(4);
-
-#[derive(Debug, Clone, Copy)]
-struct Turn {
-    per_second: f64,
-    cpu_micros: f64,
-}
 
 struct Round {
     default: Turn,
@@ -53,9 +43,11 @@ pub(super) fn measure(setup: &Setup, names: &[String]) -> Result<()> {
             continue;
         }
 
-        let mut turn = |runner, concurrency| {
-            stage.service.call("reset", json!([delay, false]))?;
-            let turn = take_turn(&mut stage, runner, handler, concurrency, setup.is_quick)?;
+        let mut turn = |runner, concurrency: Option<u32>| {
+            let job = Job::build(setup, runner, handler)?;
+            let warm_up = if concurrency.is_some() { RAMP_UP } else { FINDING_TIME };
+            let spawn = |stage: &Stage<'_>| stage.spawn(runner, &job, concurrency, 0);
+            let turn = stage.take_turn(spawn, delay, warm_up)?;
             eprintln!("{label}: {runner:?} with {concurrency:?}: {turn:.0?}");
             anyhow::Ok(turn)
         };
@@ -72,32 +64,6 @@ pub(super) fn measure(setup: &Setup, names: &[String]) -> Result<()> {
         print_row(label, &rounds)?;
     }
     Ok(())
-}
-
-/// Each turn has a new host, so that it must find its concurrency again.
-fn take_turn(
-    stage: &mut Stage<'_>,
-    runner: Runner,
-    handler: Handler,
-    concurrency: Option<u32>,
-    is_quick: bool,
-) -> Result<Turn> {
-    let scale = |time: Duration| if is_quick { time / 4 } else { time };
-    let host = stage.start(runner, handler, concurrency, 1)?.pop().context("no host")?;
-    sleep(scale(if concurrency.is_some() { RAMP_UP } else { FINDING_TIME }));
-
-    let before = (stage.broker.call("counts", Value::Null)?, host.cpu_seconds()?);
-    sleep(scale(MEASURED_TIME));
-    let after = (stage.broker.call("counts", Value::Null)?, host.cpu_seconds()?);
-    let grown = |name| anyhow::Ok(number(&after.0, name)? - number(&before.0, name)?);
-
-    let invalid = number(&stage.service.call("counts", Value::Null)?, "invalid")?;
-    let failures = invalid + number(&after.0, "deadLetters")?;
-    ensure!(failures == 0.0, host.error("some messages have failed"));
-    Ok(Turn {
-        per_second: grown("deleted")? / grown("seconds")?,
-        cpu_micros: (after.1 - before.1) * 1e6 / grown("deleted")?,
-    })
 }
 
 fn print_row(label: &str, rounds: &[Round]) -> Result<()> {

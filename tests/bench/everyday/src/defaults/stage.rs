@@ -1,12 +1,13 @@
 //! The stub of SQS, the service, and hosts that work on the stub's endless backlog.
 
-use std::fs;
+use std::path::PathBuf;
 use std::process::Command;
 use std::thread::sleep;
-use std::time::Instant;
+use std::time::{Duration, Instant};
+use std::{fs, slice};
 
-use anyhow::{Context, Result};
-use serde_json::Value;
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
 
 use crate::contestant::{POLL_INTERVAL, SECRETS, START_TIMEOUT};
 use crate::process::Process;
@@ -16,6 +17,31 @@ use crate::setup::Setup;
 
 /// A tenant's default `limits.concurrency`.
 pub(super) const TENANT_LIMIT: u32 = 384;
+/// The time in which a host must have found its concurrency.
+pub(super) const FINDING_TIME: Duration = Duration::from_secs(10);
+const MEASURED_TIME: Duration = Duration::from_secs(4);
+
+/// What a host runs.
+pub(super) struct Job {
+    pub(super) component: PathBuf,
+    /// The setting `VARIANT`.
+    pub(super) variant: &'static str,
+}
+
+impl Job {
+    /// Builds the handler with the runner's program.
+    pub(super) fn build(setup: &Setup, runner: Runner, handler: Handler) -> Result<Self> {
+        Ok(Self { component: setup.component(runner, handler)?, variant: "default" })
+    }
+}
+
+/// The figures of one host in one round.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Turn {
+    pub(super) per_second: f64,
+    pub(super) cpu_micros: f64,
+    pub(super) memory_mib: f64,
+}
 
 pub(super) struct Stage<'a> {
     setup: &'a Setup,
@@ -30,20 +56,47 @@ impl<'a> Stage<'a> {
     }
 
     /// Starts hosts together, and returns when the first message is done.
-    pub(super) fn start(
-        &mut self,
-        runner: Runner,
-        handler: Handler,
-        concurrency: Option<u32>,
-        count: usize,
-    ) -> Result<Vec<Process>> {
-        let start = |number| self.spawn(runner, handler, concurrency, number);
+    pub(super) fn start(&mut self, job: &Job, count: usize) -> Result<Vec<Process>> {
+        let start = |number| self.spawn(Runner::Pumphouse, job, None, number);
         let mut hosts = (0..count).map(start).collect::<Result<Vec<_>>>()?;
-        self.broker.call("reset", Value::Null)?;
+        self.wait_for_first_message(&mut hosts)?;
+        Ok(hosts)
+    }
 
+    /// Measures a new host, so that it must find its concurrency again. The service answers after
+    /// `delay` milliseconds.
+    pub(super) fn take_turn(
+        &mut self,
+        spawn: impl FnOnce(&Self) -> Result<Process>,
+        delay: u32,
+        warm_up: Duration,
+    ) -> Result<Turn> {
+        let divisor = if self.setup.is_quick { 4 } else { 1 };
+        self.service.call("reset", json!([delay, false]))?;
+        let mut host = spawn(self)?;
+        self.wait_for_first_message(slice::from_mut(&mut host))?;
+        sleep(warm_up / divisor);
+
+        let before = (self.broker.call("counts", Value::Null)?, host.cpu_seconds()?);
+        sleep(MEASURED_TIME / divisor);
+        let after = (self.broker.call("counts", Value::Null)?, host.cpu_seconds()?);
+        let grown = |name| anyhow::Ok(number(&after.0, name)? - number(&before.0, name)?);
+
+        let invalid = number(&self.service.call("counts", Value::Null)?, "invalid")?;
+        let failures = invalid + number(&after.0, "deadLetters")?;
+        ensure!(failures == 0.0, host.error("some messages have failed"));
+        Ok(Turn {
+            per_second: grown("deleted")? / grown("seconds")?,
+            cpu_micros: (after.1 - before.1) * 1e6 / grown("deleted")?,
+            memory_mib: host.memory_mib()?,
+        })
+    }
+
+    fn wait_for_first_message(&mut self, hosts: &mut [Process]) -> Result<()> {
+        self.broker.call("reset", Value::Null)?;
         let started = Instant::now();
         while number(&self.broker.call("counts", Value::Null)?, "deleted")? == 0.0 {
-            for host in &mut hosts {
+            for host in &mut *hosts {
                 host.ensure_running()?;
                 if started.elapsed() > START_TIMEOUT {
                     return Err(host.error("it handled no message"));
@@ -51,13 +104,14 @@ impl<'a> Stage<'a> {
             }
             sleep(POLL_INTERVAL);
         }
-        Ok(hosts)
+        Ok(())
     }
 
-    fn spawn(
+    /// `number` tells hosts apart that run together.
+    pub(super) fn spawn(
         &self,
         runner: Runner,
-        handler: Handler,
+        Job { component, variant }: &Job,
         concurrency: Option<u32>,
         number: usize,
     ) -> Result<Process> {
@@ -76,7 +130,7 @@ impl<'a> Stage<'a> {
 
             [tenants.shop.handlers.orders]
             component = {component:?}
-            grants.settings = {{ SERVICE_URL = {url:?}, VARIANT = "default" }}
+            grants.settings = {{ SERVICE_URL = {url:?}, VARIANT = {variant:?} }}
             grants.secrets.SERVICE_TOKEN.env = "SERVICE_TOKEN"
             grants.publish.events.sqs.queue = "events"
             {grant}
@@ -90,7 +144,6 @@ impl<'a> Stage<'a> {
             state = setup.folder.join("state").join(&name),
             certificate = setup.certificate.certificate,
             sqs = broker.endpoint,
-            component = setup.component(runner, handler)?,
             url = service.endpoint,
             grant = Service::Https.grant(&service.endpoint),
         );
