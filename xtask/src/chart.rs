@@ -17,11 +17,31 @@ enum Figures {
     /// A Rust handler has two rows, whose labels are this text followed by `: messages` for the
     /// rate, and by `: CPU`.
     Rust(&'static str),
+    /// The label of a row that compares the default concurrency with the best fixed one.
+    Tuned(&'static str),
+    /// The label of a row that compares with Spin.
+    Spin(&'static str),
 }
-use Figures::{Everyday, Rust};
+use Figures::{Everyday, Rust, Spin, Tuned};
 
 /// Each group's title and rows. Keep each language's worst results among them.
 const GROUPS: &[(&str, &[(&str, Figures)])] = &[
+    (
+        "Our defaults, compared with Spin's",
+        &[
+            ("SQS, parse", Spin("Spin's component parses 2 KB")),
+            ("SQS, call a service", Spin("Spin's component makes a request of 20 ms")),
+            ("SQS, call a slow service", Spin("Spin's component makes a request of 500 ms")),
+        ],
+    ),
+    (
+        "Our defaults, compared with the best fixed concurrency",
+        &[
+            ("SQS, parse", Tuned("Rust parses 2 KB")),
+            ("SQS, publish", Tuned("Rust publishes a message")),
+            ("SQS, call a service", Tuned("Rust makes a request of 20 ms")),
+        ],
+    ),
     (
         "JavaScript, compared with Node",
         &[
@@ -90,9 +110,9 @@ pub(crate) fn write() -> Result<()> {
 fn draw(page: &str) -> Result<String> {
     let mut y = MARGIN + LINE_HEIGHT / 2.0;
     let mut shapes = vec![format!(
-        "<text x='{MARGIN}' y='{y}'>Pumphouse ÷ a plain worker, on a logarithmic scale. \
+        "<text x='{MARGIN}' y='{y}'>Pumphouse ÷ the comparison, on a logarithmic scale. \
          <tspan fill='{BETTER}'>Blue: Pumphouse is better.</tspan> \
-         <tspan fill='{WORSE}'>Orange: the worker is better.</tspan></text>"
+         <tspan fill='{WORSE}'>Orange: the comparison is better.</tspan></text>"
     )];
 
     y += LINE_HEIGHT * 1.5;
@@ -166,6 +186,14 @@ fn read_ratios(page: &str, figures: &Figures) -> Result<[Option<f64>; 3]> {
             let [_, _, rate] = find_row(page, &format!("{label}: messages"))?;
             let [_, _, cpu] = find_row(page, &format!("{label}: CPU"))?;
             Ok([Some(first_number(rate)?), Some(first_number(cpu)?), None])
+        }
+        Tuned(label) => {
+            let [_, _, rate, _] = find_row(page, label)?;
+            Ok([Some(first_number(rate)?), None, None])
+        }
+        Spin(label) => {
+            let [_, rate, cpu, memory] = find_row(page, label)?;
+            Ok([Some(first_number(rate)?), Some(divide(cpu)?), Some(divide(memory)?)])
         }
     }
 }
