@@ -55,7 +55,8 @@ impl Backlogs {
         Self { server, groups: AtomicUsize::new(0), _runtime: runtime }
     }
 
-    pub(crate) fn configuration(&self) -> String {
+    /// Each subscription also gets `keys`.
+    pub(crate) fn configuration(&self, keys: &str) -> String {
         let mut text = format!(
             "[kafka]
              bootstrap_servers = {:?}
@@ -69,7 +70,8 @@ impl Backlogs {
             text += &format!(
                 "[subscriptions.backlog-{number}]
                  source.kafka = {{ topic = 'backlog', group = 'group-{group}', start = 'earliest' }}
-                 handler = 'backlogs/work'\n"
+                 handler = 'backlogs/work'
+                 {keys}\n"
             );
         }
         text
@@ -91,7 +93,9 @@ impl Backlogs {
     /// Starts a host through `launcher`. Returns how many messages it handles per second, measured
     /// after its first 500 acks.
     pub(crate) fn measure_rate(&self, launcher: &[&str], duration: Duration) -> f64 {
-        let env = crate::env_with(&self.configuration());
+        // This measures the cost of Kafka's buffers. Without a fixed number, the subscriptions would
+        // grow until the instances have used the tenant's memory, so more memory would be faster.
+        let env = crate::env_with(&self.configuration("concurrency = 16"));
         let mut host = env.spawn_through(launcher);
         host.wait_ready();
 

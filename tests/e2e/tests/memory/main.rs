@@ -136,7 +136,7 @@ fn configure() -> TestEnv {
              concurrency = {concurrency}\n"
         )
     };
-    let mut text = BACKLOGS.configuration() + &BACKLOGS.expanding_subscriptions();
+    let mut text = BACKLOGS.configuration("") + &BACKLOGS.expanding_subscriptions();
     text += &tenant(SMALL_TENANT, "", 16);
     for attacker in &ATTACKERS {
         text += &tenant(attacker.name, attacker.keys, CONCURRENCY);
