@@ -59,7 +59,7 @@ impl Connection for Kafka {
 
             let info = self.provision(&source.endpoint).await?;
             if spec.start == Start::Latest {
-                opened.set_start_offsets(start::find(&self.client, spec, bookmark).await?);
+                opened.begin_at(start::find(&self.client, spec, bookmark).await?);
             }
             Ok(OpenSource { source: Arc::new(opened), info })
         })

@@ -18,13 +18,22 @@ pub(crate) struct Offsets {
     pub(crate) by_partition: BTreeMap<i32, i64>,
 }
 
+pub(crate) const LOST_GROUP: &str =
+    "consumer group has no offsets; it continues where a host last started it";
+
+pub(crate) struct Beginning {
+    pub(crate) offsets: Offsets,
+    /// Whether the offsets are the bookmark's, so that records may repeat.
+    pub(crate) is_group_lost: bool,
+}
+
 /// Returns the group's commits if it has any, or else its bookmark, or else the topic's end. Saves
 /// the result as the new bookmark.
 pub(crate) async fn find(
     client: &Arc<Client>,
     spec: &SourceSpec,
     bookmark: &dyn Bookmark,
-) -> Result<Offsets, ProvisionError> {
+) -> Result<Beginning, ProvisionError> {
     // Ask Kafka before we read the bookmark, because another host may be starting the same group.
     // If we then find no bookmark, that host hadn't started yet when we read the topic's end.
     let (copy, resource) = (spec.clone(), format!("group {}", spec.group));
@@ -34,16 +43,12 @@ pub(crate) async fn find(
 
     if !has_commits && let Some(saved) = bookmark.read().await? {
         let (topic, group) = (&spec.topic, &spec.group);
-        tracing::warn!(
-            topic,
-            group,
-            "consumer group has no offsets; it continues where a host last started it"
-        );
+        tracing::warn!(topic, group, "{LOST_GROUP}");
         // Without its offsets, the group reads every partition from the beginning.
-        return Ok(decode(&saved).unwrap_or_default());
+        return Ok(Beginning { offsets: decode(&saved).unwrap_or_default(), is_group_lost: true });
     }
     bookmark.save(encode(&offsets)).await;
-    Ok(offsets)
+    Ok(Beginning { offsets, is_group_lost: false })
 }
 
 /// Returns the group's commits and true, or the topic's end and false. Blocks.

@@ -34,11 +34,11 @@ use self::checkpoint::{Checkpoint, MAX_DELAY};
 pub(crate) use self::load::old_records_problem;
 use self::membership::Membership;
 pub(crate) use self::membership::Memberships;
-use self::state::{LeasedBatch, PendingCommit, ReceiptData, Shared, State};
+use self::state::{LeasedBatch, PendingCommit, ReceiptData, Shared, State, recent_loss};
 use crate::client::Client;
 use crate::client::error::Error;
 use crate::settings::{SYSTEM, SourceSpec, Start};
-use crate::start::Offsets;
+use crate::start::{Beginning, LOST_GROUP, Offsets};
 
 /// How long a receive or a settlement waits for Kafka. This is shorter than the timeouts of our
 /// caller, the pump. A receive raises its records' delivery counts, and lowers them again if it
@@ -79,6 +79,8 @@ pub(crate) struct GroupSource {
     client: Arc<Client>,
     spec: SourceSpec,
     start_offsets: Option<Offsets>,
+    /// When the source found its group without offsets, and the text for `status`.
+    lost_group: Option<(Mono, String)>,
     memberships: Arc<Memberships>,
     /// Our membership in the consumer group. It is `None` until the first receive, because a member
     /// that doesn't receive would keep its partitions from other hosts. After a reload, the new
@@ -98,13 +100,17 @@ impl GroupSource {
             client,
             spec,
             start_offsets: None,
+            lost_group: None,
             memberships,
             is_paused: watch::Sender::new(false),
         }
     }
 
-    pub(crate) fn set_start_offsets(&mut self, offsets: Offsets) {
+    pub(crate) fn begin_at(&mut self, Beginning { offsets, is_group_lost }: Beginning) {
         self.start_offsets = Some(offsets);
+        self.lost_group = is_group_lost.then(|| {
+            (self.client.clock.mono(), format!("the {LOST_GROUP}, so records may repeat"))
+        });
     }
 
     fn shared(&self) -> Option<Arc<Shared>> {
@@ -379,7 +385,9 @@ impl Source for GroupSource {
     }
 
     fn notice(&self) -> Option<String> {
-        self.with_state(|state| state.recent_loss(self.client.clock.mono()))?
+        let now = self.client.clock.mono();
+        let lost_records = self.with_state(|state| recent_loss(state.last_loss.as_ref(), now));
+        lost_records.flatten().or_else(|| recent_loss(self.lost_group.as_ref(), now))
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {

@@ -278,10 +278,6 @@ impl State {
         problems.into_iter().flatten().reduce(|first, second| format!("{first}; also, {second}"))
     }
 
-    pub(super) fn recent_loss(&self, now: Mono) -> Option<String> {
-        recent(self.last_loss.as_ref(), LOSS_SHOWN_FOR, now)
-    }
-
     fn why_waiting(number: i32, partition: &OwnedPartition, max_bytes: usize) -> Option<String> {
         let left = partition.window.left_to_restore();
         if left >= LONG_RESTORE {
@@ -296,6 +292,10 @@ impl State {
             None
         }
     }
+}
+
+pub(super) fn recent_loss(loss: Option<&(Mono, String)>, now: Mono) -> Option<String> {
+    recent(loss, LOSS_SHOWN_FOR, now)
 }
 
 fn recent(event: Option<&(Mono, String)>, max_age: Duration, now: Mono) -> Option<String> {

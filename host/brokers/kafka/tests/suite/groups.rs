@@ -290,12 +290,15 @@ async fn latest_continues_at_the_bookmark_if_the_offsets_are_gone() {
     setup.send(&[("", "before the first start")]).await;
     let source = start_host().await;
     assert_idle(&*source).await;
+    assert_eq!(source.notice(), None);
     source.close().await;
 
     let delete = format!("consumer.group.ConsumerGroupCommand --delete --group {}", setup.topic);
     assert_says(&server().await.tool(&delete, "").await.unwrap(), "successful");
     setup.send(&[("", "waiting")]).await;
-    assert_eq!(body(&next(&*start_host().await).await), "waiting");
+    let source = start_host().await;
+    assert_eq!(body(&next(&*source).await), "waiting");
+    assert_says(&source.notice().unwrap(), "has no offsets");
 }
 
 #[tokio::test]
