@@ -245,7 +245,9 @@ impl HostOptions {
             let component = self.guest.component();
             return format!(
                 "[plans.{PLAN}]\nlimits.backlog.messages = {max_backlog}\n\
-                handlers.events = {{ component = {component:?}, limits.deadline = '60s' }}"
+                [plans.{PLAN}.handlers.events]\n\
+                component = {component:?}\nlimits.deadline = '60s'\n{}",
+                self.publish_keys(queues)
             );
         }
         if self.bindings.is_empty() {

@@ -1,5 +1,5 @@
 //! Cases for a shared subscription, which moves each message to the backlog of a tenant on a plan
-//! (M-1 to M-3).
+//! (M-1 to M-5).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
@@ -7,11 +7,13 @@ use std::sync::atomic::Ordering::SeqCst;
 use anyhow::{Context, Result, ensure};
 use pumphouse_contract::ports::{Action, Actor, Ordering};
 use pumphouse_contract::{Message, Outgoing};
+use pumphouse_store::dead_letters::Filter;
 use pumphouse_store::signups::SignupChange;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::ordering::check_order;
-use super::{Case, Holds, Verdict, ack, case, defer_ms, steps, user_headers};
+use super::publishing::{NEXT, publish, publisher, take_published};
+use super::{Case, Holds, Verdict, ack, case, defer, defer_ms, steps, user_headers};
 use crate::backend::Role;
 use crate::fixture::{Fixture, Queues, add_tag, ensure_eq, wait_until};
 use crate::host::{Host, HostOptions};
@@ -36,6 +38,18 @@ pub(super) const CASES: &[Case] = &[
         "",
         paused,
         "a paused tenant delays no other, even with the same key; a message beyond its `limits.backlog` becomes a dead letter"
+    ),
+    case!(
+        "M-4",
+        "",
+        own_state,
+        "each tenant has its own retries, marks and dead letters; no retry goes through the source"
+    ),
+    case!(
+        "M-5",
+        "",
+        own_name,
+        "a published message has its tenant's name in the header; publishing one with another name fails"
     ),
 ];
 
@@ -148,5 +162,56 @@ async fn paused(fixture: Fixture) -> Result<Verdict> {
     host.wait_for_ack(kept).await?;
     host.stop().await?;
     ensure_eq("calls", host.calls.len(), 2)?;
+    Ok(Holds)
+}
+
+async fn own_state(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    // All messages have the same colour, so a tenant's first success makes its others duplicates.
+    let options = HostOptions {
+        plan: Some(plan()),
+        deduplicate_by: Some("colour"),
+        invalid_message: None,
+        ..HostOptions::budget(2)
+    };
+    let host = queues.start_host(options).await?;
+    send_to(&queues, "ann", "a0", ack()).await?;
+    host.wait_for_ack("a0").await?;
+
+    send_to(&queues, "ann", "duplicate", ack()).await?;
+    send_to(&queues, "bob", "b0", defer()).await?;
+    host.wait_for_events("Duplicate", 1).await?;
+    host.wait_for_events("CopyPublished", 1).await?;
+    ensure_eq("calls for the duplicate", host.calls.counts("duplicate"), vec![])?;
+    ensure_eq("the counts of the other tenant", host.calls.counts("b0"), vec![0, 1])?;
+
+    let entries = host.runtime.dead_letters().list(Filter::default(), None, 10).await?.entries;
+    let owners = Vec::from_iter(entries.into_iter().map(|entry| entry.subscription));
+    ensure_eq("the dead letters", owners, vec![Some(format!("{}@bob", host.name))])?;
+    queues.wait_for_depth(Role::Source, 0).await?;
+    queues.wait_for_depth(Role::DeadLetter, 0).await?;
+    let is_released = host.source.settled().iter().any(|it| it.action != Action::Remove);
+    ensure!(!is_released, "a message went back to the source");
+    host.stop().await?;
+    Ok(Holds)
+}
+
+async fn own_name(fixture: Fixture) -> Result<Verdict> {
+    let queues = fixture.create_queues().await?;
+    let options = HostOptions { plan: Some(plan()), budget: 1, ..publisher() };
+    let host = queues.start_host(options).await?;
+
+    let forged = json!({ "do": "publish", "to": "next", "headers": { TENANT_HEADER: "bob" }, "then": ack() });
+    send_to(&queues, "ann", "forged", forged).await?;
+    host.wait_for_events("CopyPublished", 1).await?;
+    let call = host.calls.for_tag("forged").pop().context("no call")?;
+    let (_, result) = call.ended.context("the call hasn't ended")?;
+    ensure!(result.contains("names another tenant"), "the call has ended with {result}");
+    ensure_eq("published messages", host.attempts(NEXT).len(), 0)?;
+
+    send_to(&queues, "ann", "own", publish("own", &ack())).await?;
+    let message = take_published(&queues, NEXT, 1).await?.pop().context("no message")?;
+    ensure_eq("the tenant", message.headers.text(TENANT_HEADER), Some("ann"))?;
+    host.stop().await?;
     Ok(Holds)
 }
