@@ -9,7 +9,8 @@ mod python;
 mod sources;
 mod tools;
 
-use std::path::PathBuf;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
 use std::thread;
 
 use anyhow::{Result, ensure};
@@ -19,15 +20,18 @@ use self::sources::Sources;
 use crate::guests;
 use crate::run::{cargo, join, root, run};
 
-/// The commands that together check all of our Rust code: the folder, and cargo's arguments.
+/// The commands that together check all of our Rust code: the folder, and cargo's arguments. They
+/// select whole workspaces, because a single package would need its dependencies checked again,
+/// with fewer features.
 const CLIPPY: [(&str, &[&str]); 4] = [
     ("", &["--workspace", "--all-targets"]),
-    ("", &["--package", "pumphouse", "--no-default-features"]),
+    ("", &["--workspace", "--no-default-features"]),
     ("guests", &["--target", guests::TARGET]),
     ("guests", &["--tests"]),
 ];
 const DOC: [(&str, &[&str]); 2] =
     [("", &["--workspace"]), ("guests", &["--target", guests::TARGET])];
+const DENY_WARNINGS: &str = "-Dwarnings";
 
 /// Runs all checks. Every warning is an error.
 pub(crate) fn lint() -> Result<()> {
@@ -36,15 +40,27 @@ pub(crate) fn lint() -> Result<()> {
     guests::ensure_target()?;
     for (folder, arguments) in CLIPPY {
         let mut clippy = cargo(&["clippy"]);
-        clippy.args(arguments).args(["--", "-D", "warnings"]);
+        clippy.args(arguments).args(["--", DENY_WARNINGS]);
         run(clippy.current_dir(root().join(folder)))?;
     }
     for (folder, arguments) in DOC {
         let mut doc = cargo(&["doc", "--no-deps"]);
-        doc.args(arguments).env("RUSTDOCFLAGS", "-D warnings");
+        doc.args(arguments).env("RUSTDOCFLAGS", DENY_WARNINGS).envs(clippy_variables());
         run(doc.current_dir(root().join(folder)))?;
     }
     Ok(())
+}
+
+/// The variables that `cargo clippy` sets. With them, `cargo doc` reuses our crates as Clippy has
+/// checked them. If they are out of date, it only takes longer.
+fn clippy_variables() -> [(&'static str, OsString); 2] {
+    [
+        (
+            "RUSTC_WORKSPACE_WRAPPER",
+            Path::new(env!("CARGO")).with_file_name("clippy-driver").into(),
+        ),
+        ("CLIPPY_ARGS", format!("{DENY_WARNINGS}__CLIPPY_HACKERY__").into()),
+    ]
 }
 
 /// Runs the checks that compile no Rust, and reports the findings of all of them.
