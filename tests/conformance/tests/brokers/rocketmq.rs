@@ -78,8 +78,6 @@ pub(crate) fn add(suite: &mut Suite, configuration: Configuration) {
 struct Service {
     server: RocketMq,
     broker: String,
-    /// The client of the cases.
-    client: pumphouse_rocketmq::Rocketmq,
     log: Arc<Log>,
 }
 
@@ -96,11 +94,18 @@ impl Service {
         server.create_group(remoting::READER_GROUP, false).await?;
         server.create_group(DEAD_LETTER_GROUP, false).await?;
 
-        let settings = RocketmqSettings::new(vec![server.namesrv()]);
-        let client =
-            pumphouse_rocketmq::Rocketmq::connect(settings, Arc::new(SystemClock::new())).await?;
         let log = Arc::new(Log::new(&broker, REVIVE_QUEUES));
-        Ok(Self { server, broker, client, log })
+        Ok(Self { server, broker, log })
+    }
+
+    /// The client of the cases. It isn't a field, because the compiler would then check its deeply
+    /// nested types for each method of the backend, which is slow.
+    async fn client(&self) -> Result<&'static pumphouse_rocketmq::Rocketmq> {
+        static CLIENT: OnceCell<pumphouse_rocketmq::Rocketmq> = OnceCell::const_new();
+        let settings = RocketmqSettings::new(vec![self.server.namesrv()]);
+        let connect =
+            || pumphouse_rocketmq::Rocketmq::connect(settings, Arc::new(SystemClock::new()));
+        Ok(CLIENT.get_or_try_init(connect).await?)
     }
 }
 
@@ -229,7 +234,7 @@ impl Backend for Rocketmq {
 
     async fn reader(&self, queue: &str) -> Result<Arc<dyn Source>> {
         let spec = self.spec(queue);
-        Ok(self.service.client.source(spec).await?)
+        Ok(self.service.client().await?.source(spec).await?)
     }
 
     async fn sink(&self, queue: &str) -> Result<Arc<dyn Sink>> {
@@ -238,7 +243,7 @@ impl Backend for Rocketmq {
             queues: QUEUES,
             ..SinkSpec::new(queue, Provision::Assume)
         };
-        Ok(self.service.client.sink(spec).await?)
+        Ok(self.service.client().await?.sink(spec).await?)
     }
 
     async fn send(&self, names: &QueueNames, message: Outgoing) -> Result<()> {
@@ -248,7 +253,7 @@ impl Backend for Rocketmq {
     async fn settings(&self, names: &QueueNames) -> Result<QueueSettings> {
         // Fails if the topic is of another kind.
         let advisory_limit =
-            self.service.client.validate(&self.spec(&names.of(Role::Source))).await?;
+            self.service.client().await?.validate(&self.spec(&names.of(Role::Source))).await?;
         Ok(QueueSettings { advisory_limit, ..QueueSettings::default() })
     }
 
