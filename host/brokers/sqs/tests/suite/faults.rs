@@ -11,7 +11,7 @@ use pumphouse_contract::ports::{
 use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{Provision, SinkSpec, SourceSpec, Sqs, Timeouts};
 use pumphouse_test_brokers::sqs::{SqsProxy, edit};
-use pumphouse_test_support::within_a_minute;
+use pumphouse_test_support::{eventually_some, within_a_minute};
 
 use crate::common::{
     self, ARRIVAL_TIMEOUT, LEASE, ack, connect, is_empty, outgoing, receive_one, request, settings,
@@ -136,8 +136,10 @@ async fn an_unanswered_receive_times_out(endpoint: &str) {
         assert!(matches!(error, ReceiveError::Unavailable(..)), "{error}");
         // The wait, and the margin of one second.
         assert!(error.to_string().contains("no answer within 2s"), "{error}");
-        // The next receive uses a new connection.
-        fixture.sink.publish(outgoing("next")).await.ok();
+        // Each dead connection in the pool fails one request. Without a message, the next receive
+        // would spend its wait, and have only the margin for a new connection.
+        let publish = async || fixture.sink.publish(outgoing("next")).await.ok();
+        eventually_some("a published message", publish).await;
         let next = fixture.source.receive(request(10, wait, LEASE)).await;
         assert!(next.is_ok(), "{nth}: {next:?}");
     }
