@@ -20,6 +20,13 @@ use crate::protocol::{Body, Call, KEY_HEADER};
 use crate::run::Run;
 use crate::sender::Message;
 
+/// The log messages that stand for one aborted call each.
+const ABORTS: [&str; 3] = [
+    "call will be repeated",
+    "call aborted; the message will be delivered again",
+    "lease not renewed; the message's processing is aborted, and it will be delivered again",
+];
+
 pub(crate) struct Evidence {
     /// All messages that the test has sent, indexed by their number.
     pub(crate) messages: Vec<Message>,
@@ -283,7 +290,7 @@ impl Evidence {
                 // doesn't count as lost.
                 let failures = log.with_message("handler failed");
                 background.lost.retain(|call| !failures.iter().any(|line| call.is_quoted_in(line)));
-                background.aborted = count("call will be repeated") + late_batches(&log);
+                background.aborted = ABORTS.map(count).iter().sum::<usize>() + late_batches(&log);
                 background.reported = count("background work failed");
                 self.clean_stops.push(background);
             }
