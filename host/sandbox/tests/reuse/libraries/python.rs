@@ -12,6 +12,9 @@ use axum::extract::{DefaultBodyLimit, Path};
 use axum::http::HeaderMap;
 use axum::routing::{get, post};
 use futures_util::{StreamExt as _, stream};
+use hyper::server::conn::http1;
+use hyper_util::rt::TokioIo;
+use hyper_util::service::TowerToHyperService;
 use pumphouse_contract::{FaultKind, Outcome};
 use pumphouse_sandbox::{Grants, HttpGrant, HttpRule, InstancePolicy};
 use tokio::sync::watch;
@@ -68,6 +71,16 @@ async fn wait_for_note(note: &str) {
     assert!(tokio::time::timeout(Duration::from_secs(60), arrival).await.is_ok(), "{note}");
 }
 
+/// Also handles a request whose client has already closed the connection, as after a read timeout.
+/// `axum::serve` would drop it.
+async fn serve(listener: tokio::net::TcpListener, router: Router) {
+    loop {
+        let stream = TokioIo::new(listener.accept().await.unwrap().0);
+        let service = TowerToHyperService::new(router.clone());
+        tokio::spawn(http1::Builder::new().half_close(true).serve_connection(stream, service));
+    }
+}
+
 async fn probe_with_server() -> Probe {
     let note = async |body: String| {
         NOTES.send_modify(|notes| notes.push(body));
@@ -109,7 +122,7 @@ async fn probe_with_server() -> Probe {
 
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    tokio::spawn(axum::serve(listener, router).into_future());
+    tokio::spawn(serve(listener, router));
 
     let rule = HttpRule {
         methods: vec!["GET".into(), "POST".into()],
