@@ -72,7 +72,9 @@ function listProjectFiles(project, work) {
   return files.map((file) => path.join(project, file));
 }
 
-const listProjectModules = (project, work) => listProjectFiles(project, work).filter(isCode);
+/** Leaves out unit tests. Vitest would find their copies in the work folder, and try to run them. */
+const listProjectModules = (project, work) =>
+  listProjectFiles(project, work).filter((file) => isCode(file) && !/\.(test|spec)\.\w+$/.test(file));
 
 /**
  * Whether every file in a folder may go into the component. For `require("./config/" + name)`, esbuild bundles the

@@ -113,6 +113,8 @@ async function bundleRuntime() {
     bundle: true,
     format: "esm",
     external: ["wasi:*", "pumphouse:*"],
+    // "pumphouse" is for ../sdk/package.json, and "module" is esbuild's default.
+    conditions: ["pumphouse", "module"],
     plugins: [ownModules],
     // Our node_modules is a link (see install.js). Without this, the bundle would contain the path of its target.
     preserveSymlinks: true,

@@ -1,5 +1,6 @@
 // The argument of `handle(message)`. pumphouse.d.ts documents it.
-import { decode, parseJson } from "../platform/web/text.js";
+import { decode, parseJson } from "#host";
+
 import { Unacceptable } from "./pumphouse.js";
 
 // The deepest nesting of JSON that we parse. JSON.parse recurses without a limit, and a stack overflow ends the

@@ -1,10 +1,6 @@
 // Implements `publish`. The host buffers the message, and sends it when the handler answers `ack`.
-import batchHost from "pumphouse:batch/batch-publisher@1.0.0";
-import host from "pumphouse:handler/publisher@1.0.0";
+import { batch, batchPublisher, encode, publisher, throwIfNoMessage, toBytes } from "#host";
 
-import { batch } from "../engine/batch.js";
-import { throwIfNoMessage } from "../engine/owners.js";
-import { encode, toBytes } from "../platform/web/text.js";
 import { toWholeMilliseconds } from "./pumphouse.js";
 
 const toText = (value) => (value == null ? null : String(value).toWellFormed());
@@ -30,8 +26,8 @@ export function publish(destination, body, { causedBy, headers, contentType, ord
 
   const name = String(destination).toWellFormed();
   try {
-    if (causedBy == null) host.publish(name, message);
-    else batchHost.publish(findPosition(causedBy), name, message);
+    if (causedBy == null) publisher.publish(name, message);
+    else batchPublisher.publish(findPosition(causedBy), name, message);
   } catch (error) {
     throw typeof error.payload === "string" ? new Error(error.payload) : error;
   }

@@ -1,9 +1,5 @@
 // The answers, settings and secrets that a handler imports from "pumphouse". pumphouse.d.ts documents them.
-import secrets from "pumphouse:handler/secrets@1.0.0";
-import subscription from "pumphouse:handler/subscription@1.0.0";
-import settings from "wasi:config/store@0.2.0-rc.1";
-
-import { throwIfBuilding } from "../engine/snapshot.js";
+import { secrets, settings, subscription, throwIfBuilding } from "#host";
 
 export class Unacceptable extends Error {}
 export class DeliveryError extends Error {}

@@ -20,9 +20,10 @@ export async function invoke(component, message, options = []) {
     throw new Error("can't run `pumphouse`: add its folder to PATH", { cause });
   });
   child.stdin.on("error", () => {}).end(JSON.stringify(message)); // if it stops reading, it prints why
-  const printed = await text(child.stdout);
+  const [printed, [status]] = await Promise.all([text(child.stdout), once(child, "close")]);
   if (printed === "") throw new Error("`pumphouse invoke` failed: its error is printed above");
   const answer = JSON.parse(printed);
+  if (answer.outcome && status !== 0) throw new Error("the handler has answered, but failed later, as printed above");
   if (answer.outcome) return answer;
   throw new Error([`the handler failed: ${answer.detail ?? printed}`, ...(answer.backtrace ?? [])].join("\n"));
 }

@@ -1,8 +1,7 @@
 // Calls the functions that were written for Pumphouse: `handle(message)` and `handleBatch(messages)`.
 import { batch } from "../engine/batch.js";
 import { Message } from "../sdk/message.js";
-
-const isOutcome = (value) => value?.tag === "ack" || value?.tag === "defer" || value?.tag === "reject";
+import { forAll, isOutcome } from "../sdk/outcomes.js";
 
 /**
  * Calls `handle` with a message's fields, and returns the outcome. `wait` runs the event loop until a promise has its
@@ -36,14 +35,4 @@ export function callHandleBatch(handler, allFields, wait) {
   if (outcomes.length !== messages.length)
     throw new TypeError(`handleBatch() returned a list of the length ${outcomes.length} instead of ${messages.length}`);
   return outcomes;
-}
-
-/**
- * Repeats one outcome for `count` messages. But one `reject()` for several messages is usually meant for only one of
- * them, so in that case we throw. The host then tries each message alone.
- */
-export function forAll(outcome, count) {
-  if (outcome.tag === "reject" && count > 1)
-    throw new Error(`the whole batch was rejected: ${outcome.val.description}`);
-  return Array(count).fill(outcome);
 }

@@ -10,8 +10,8 @@ import { finishWork } from "../engine/life-cycle.js";
 import { finishPublishes } from "../engine/publishes.js";
 import { timers } from "../engine/timers.js";
 import { randomUUID } from "../platform/web/random.js";
+import { forAll } from "../sdk/outcomes.js";
 import { Unacceptable, ack, defer } from "../sdk/pumphouse.js";
-import { forAll } from "./handle.js";
 import { failOnRead } from "./other-cloud.js";
 
 const READS_GOOGLE_EVENT =

@@ -8,7 +8,7 @@ use ignore::WalkBuilder;
 use pumphouse_contract::text;
 
 use crate::file::{NEW_FILE_MODE, replace};
-use crate::guests::{C_SDK, Files, GO_SDK, PYTHON_SDK, RUST_SDK};
+use crate::guests::{C_SDK, Files, GO_SDK, JAVASCRIPT_SDK, PYTHON_SDK, RUST_SDK};
 use crate::project::{Language, Project};
 
 /// The import path of Go's SDK as it is written in `guests/go`. A project's copy gets a path in the
@@ -39,15 +39,15 @@ struct Sdk {
 }
 
 impl Sdk {
-    fn of(language: Language) -> Option<Self> {
+    fn of(language: Language) -> Self {
         let (folder, files, signature) = match language {
             Language::Go => ("pumphouse", GO_SDK, ("abi.go", "pumphouse:handler/")),
             Language::Python => ("pumphouse", PYTHON_SDK, ("__init__.py", "class Unacceptable(")),
             Language::Rust => ("sdk", RUST_SDK, ("Cargo.toml", "\nname = \"pumphouse-sdk\"\n")),
             Language::C => ("sdk", C_SDK, ("pumphouse_abi.c", "pumphouse:handler/")),
-            Language::JavaScript => return None,
+            Language::JavaScript => ("pumphouse", JAVASCRIPT_SDK, ("package.json", "\"#host\"")),
         };
-        Some(Self { folder, files, signature })
+        Self { folder, files, signature }
     }
 
     fn is_in(&self, folder: &Path) -> bool {
@@ -87,14 +87,12 @@ impl Sdk {
 /// Writes the SDK into the project in this folder, or updates the project's copy. In Go, the copy
 /// is next to `go.mod`, which may be in a parent folder.
 ///
-/// Returns `None` for JavaScript and TypeScript, where each build provides the SDK.
-///
 /// # Errors
 /// A text for the user, if the folder has no project, or if something else has the name of the
 /// SDK's folder. Nothing is written in those cases.
-pub fn write_sdk(project: &Path) -> Result<Option<SdkCopy>> {
+pub fn write_sdk(project: &Path) -> Result<SdkCopy> {
     let project = Project::open(project, None)?;
-    let Some(sdk) = Sdk::of(project.language) else { return Ok(None) };
+    let sdk = Sdk::of(project.language);
     ensure!(
         !project.folder.ancestors().any(|folder| folder.ends_with(sdk.folder) && sdk.is_in(folder)),
         "this folder is part of the SDK; run the command in the project's folder"
@@ -117,7 +115,8 @@ pub fn write_sdk(project: &Path) -> Result<Option<SdkCopy>> {
         }
         Language::Rust => r#"add `pumphouse-sdk = { path = "sdk" }` to your dependencies"#.into(),
         Language::C => r#"include it as "pumphouse.h""#.into(),
-        Language::Python | Language::JavaScript => "your editor and unit tests can use it".into(),
+        Language::Python => "your editor and unit tests can use it".into(),
+        Language::JavaScript => "for unit tests, run `npm install --save-dev ./pumphouse`".into(),
     };
 
     let written = sdk.write_to(&folder, &go_import);
@@ -126,7 +125,7 @@ pub fn write_sdk(project: &Path) -> Result<Option<SdkCopy>> {
         let _ = fs::remove_dir_all(&folder);
     }
     written.with_context(|| format!("can't write the SDK to {}", folder.display()))?;
-    Ok(Some(SdkCopy { folder, is_update, usage, other_files }))
+    Ok(SdkCopy { folder, is_update, usage, other_files })
 }
 
 /// Returns the path of the project's module. This needs no Go, so `pumphouse new` works without it.
@@ -163,7 +162,7 @@ mod tests {
         let go_mod = "// The module for orders.\nmodule \"example.com/shop\" // v1\n\ngo 1.24\n";
         let project = project(&[("go.mod", go_mod), ("cmd/mail/main.go", "")]);
 
-        let copy = write_sdk(&project.path().join("cmd/mail")).unwrap().unwrap();
+        let copy = write_sdk(&project.path().join("cmd/mail")).unwrap();
         assert_eq!(copy.usage, r#"import it as "example.com/shop/pumphouse""#);
         let driver = fs::read_to_string(project.path().join("pumphouse/sqldriver/driver.go"));
         assert!(driver.unwrap().contains("\t\"example.com/shop/pumphouse\"\n"));
@@ -171,19 +170,23 @@ mod tests {
 
     #[test]
     fn an_update_replaces_the_sdk_and_keeps_other_files() {
-        for (marker, ending) in
-            [("go.mod", "go"), ("requirements.txt", "py"), ("Cargo.toml", "rs"), ("a.c", "c")]
-        {
+        for (marker, ending) in [
+            ("go.mod", "go"),
+            ("requirements.txt", "py"),
+            ("Cargo.toml", "rs"),
+            ("a.c", "c"),
+            ("package.json", "js"),
+        ] {
             let project = project(&[(marker, "module shop")]);
-            let first = write_sdk(project.path()).unwrap().unwrap();
-            let sdk = Sdk::of(Project::open(project.path(), None).unwrap().language).unwrap();
+            let first = write_sdk(project.path()).unwrap();
+            let sdk = Sdk::of(Project::open(project.path(), None).unwrap().language);
             let main_file = first.folder.join(sdk.signature.0);
             let current = fs::read_to_string(&main_file).unwrap();
 
             let own = PathBuf::from(format!("own.{ending}"));
             fs::write(first.folder.join(&own), "").unwrap();
             fs::write(&main_file, format!("{current}// changed")).unwrap();
-            let second = write_sdk(project.path()).unwrap().unwrap();
+            let second = write_sdk(project.path()).unwrap();
 
             assert!(!first.is_update && second.is_update, "{marker}");
             assert_eq!(fs::read_to_string(&main_file).unwrap(), current);

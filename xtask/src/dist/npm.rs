@@ -37,7 +37,13 @@ pub(super) fn pack(contents: &Contents, staging: &Path, dist: &Path) -> Result<(
         let package = format!("npm:pumphouse@{VERSION}-{platform}");
         programs.insert(format!("pumphouse-{platform}"), json!(package));
     }
-    let fields = vec![("version", json!(VERSION)), ("optionalDependencies", json!(programs))];
+    let mut fields = vec![("version", json!(VERSION)), ("optionalDependencies", json!(programs))];
+
+    // This package has the name that handlers import, so it is their SDK in unit tests too.
+    copy_tracked("guests/javascript/sdk", &["*.js", "node"], &folder)?;
+    let sdk: Value =
+        serde_json::from_str(include_str!("../../../guests/javascript/sdk/package.json"))?;
+    fields.extend(["type", "exports", "imports"].map(|name| (name, json!(sdk.get(name)))));
     pack_folder(&folder, fields, dist)
 }
 

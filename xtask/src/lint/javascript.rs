@@ -13,6 +13,7 @@ use super::tools::{config, npm_folder, npm_program, results};
 use crate::run::{recreate_folder, root};
 
 const SDK_TYPES: &str = "guests/javascript/sdk/pumphouse.d.ts";
+const SDK_MANIFEST: &str = "guests/javascript/sdk/package.json";
 
 /// Declares the host's interfaces without types, so that tsc accepts imports of them.
 const HOST_TYPES: &str = r#"declare module "pumphouse:*"; declare module "wasi:*";"#;
@@ -64,5 +65,6 @@ fn copy_for_tsc(sources: &Sources) -> Result<PathBuf> {
             fs::write(copy, first_line.to_owned() + &fs::read_to_string(root().join(file))?)?;
         }
     }
+    fs::copy(root().join(SDK_MANIFEST), folder.join(SDK_MANIFEST))?;
     Ok(folder)
 }

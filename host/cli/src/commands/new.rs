@@ -2,6 +2,7 @@
 
 mod projects;
 
+use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
@@ -52,6 +53,12 @@ pub(crate) fn new(arguments: &New) -> Result<Exit> {
     }
     if arguments.lang != Language::Wit {
         pumphouse_build::write_sdk(folder)?;
+    }
+    if matches!(arguments.lang, Language::Js | Language::Ts) {
+        // The link that `npm install` would create, so that unit tests work before that.
+        std::fs::create_dir(folder.join("node_modules"))
+            .and_then(|()| symlink("../pumphouse", folder.join("node_modules/pumphouse")))
+            .context("can't link the SDK into node_modules")?;
     }
 
     let folder = arguments.folder.clone().unwrap_or_default().join(name);

@@ -7,10 +7,7 @@ use crate::exit::{Exit, note, print};
 
 pub(crate) fn sdk() -> Result<Exit> {
     let current = std::env::current_dir()?;
-    let Some(copy) = write_sdk(&current)? else {
-        print("JavaScript and TypeScript need no copy of the SDK, because each build provides it");
-        return Ok(Exit::Done);
-    };
+    let copy = write_sdk(&current)?;
 
     let folder = copy.folder.strip_prefix(&current).unwrap_or(&copy.folder);
     if copy.is_update {
