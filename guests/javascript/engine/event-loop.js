@@ -27,7 +27,12 @@ let alarmDue = Infinity;
 let hasSkippedPoll = false;
 
 /** `process.exit()` throws this error in the last call. It ends the loop, even if background work throws it. */
-export class Exit extends Error {}
+export class Exit extends Error {
+  constructor(code) {
+    super(`process.exit(${code}) was called`);
+    this.code = code;
+  }
+}
 
 /** The open HTTP requests (see ../platform/web/http/exchange.js). The host aborts them when their call ends. */
 export const requests = new Set();

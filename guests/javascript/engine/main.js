@@ -16,7 +16,7 @@
 //                 the messages  batch.js
 //                 waiting       life-cycle.js, event-loop.js, timers.js, owners.js, publishes.js
 //                 `async`       promise.js, async-generator.js, async-functions.js
-//                 errors        stack.js, advice.js
+//                 errors        stack.js, awaits.js, advice.js
 //                 extensions    hooks.js
 //   sdk/        what a handler imports from "pumphouse"
 //   triggers/   calls each kind of function
@@ -212,10 +212,10 @@ export function runLastCall(timeLimit) {
   if (!trigger) return;
 
   const hasWork = hasBackgroundWork();
+  const work = [runDueWork, () => finishTimers(timeLimit / 2)];
   const steps = [
-    runDueWork,
     // Finish the timers before the exit hooks, because a hook may close a client that they need.
-    () => finishTimers(timeLimit / 2),
+    ...work,
     () => runExitHook(() => process.emit("SIGTERM", "SIGTERM")),
     () => runExitHook(() => process.emit("beforeExit", 0)),
     () => process.exit(),
@@ -228,7 +228,11 @@ export function runLastCall(timeLimit) {
     try {
       step();
     } catch (error) {
-      if (error instanceof Exit) break;
+      if (error instanceof Exit) {
+        // An exit hook may pass on its signal as a code, so only the work's code means a failure.
+        if (Number(error.code) !== 0 && work.includes(step)) failure ??= describeError(error);
+        break;
+      }
       // Some clients throw when they find that the host has closed their connection. That must not keep the exit hooks
       // from running, and it loses nothing if there is no work.
       if (step !== runDueWork || hasWork) failure ??= describeError(error);

@@ -7,6 +7,7 @@
 import host from "pumphouse:background/work@1.0.0";
 
 import { describeError } from "../platform/web/console.js";
+import { forgetAwaits } from "./awaits.js";
 import { scope } from "./promise.js";
 
 /** The key of the owner in a scope. The owner is the number of a message, from 1 on, or one of the constants below. */
@@ -32,6 +33,7 @@ export function enterModules() {
 /** Gives the code that runs next a new owner: a message, or the exit hooks. */
 export function enterMessage() {
   currentOwner = ++lastOwner;
+  forgetAwaits();
   scope.current = new Map().set(OWNER, currentOwner);
 }
 

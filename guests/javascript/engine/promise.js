@@ -14,6 +14,7 @@
 // If a task waits for a promise, `subscribe` writes the result to the task's fields `isRejected` and `value`.
 //
 // Large libraries spend much of their time here, so this file creates as few objects and closures as it can.
+import { throwAtAwait } from "./awaits.js";
 
 // The states of a promise.
 const PENDING = 0;
@@ -333,7 +334,7 @@ class AsyncCall {
 
   run() {
     try {
-      const step = this.isRejected ? this.generator.throw(this.value) : this.generator.next(this.value);
+      const step = this.isRejected ? throwAtAwait(this.generator, this.value) : this.generator.next(this.value);
       if (step.done) fulfill(this.result, step.value);
       else wait(step.value, this);
     } catch (error) {

@@ -38,6 +38,15 @@ export function evaluate(code, source) {
   return (0, eval)("\n".repeat(firstLine - 1) + code);
 }
 
+/** The prototype of the objects that `Error.prepareStackTrace` gets (https://v8.dev/docs/stack-trace-api). */
+Error.prepareStackTrace = (_, callSites) => callSites;
+export const callSite = Object.getPrototypeOf(new Error().stack[0]);
+Error.prepareStackTrace = undefined;
+const { getFileName, getLineNumber, getColumnNumber } = callSite;
+
+/** Returns a call site's script, line and column in a bundle, for `translatePlace`. */
+export const positionOf = (site) => [getFileName.call(site), getLineNumber.call(site), getColumnNumber.call(site)];
+
 /** Returns a place such as `handler.js:17`, unless the position is in the runtime or in generated code. */
 export function translatePlace(script, line, column) {
   if (snapshot.isBuilding) return undefined;

@@ -2,6 +2,7 @@
 
 import sys
 import traceback
+from types import CodeType
 
 import pumphouse
 
@@ -13,6 +14,8 @@ MAX_TEXT = 64 * 1024
 #: An error's *place* is its file and line. An error text of up to this many characters comes before the place, and a
 #: longer one after it.
 MAX_SHORT_TEXT = 300
+#: A stack trace shows this many frames, and after them only those in the project's own code.
+MAX_LIBRARY_FRAMES = 6
 MAX_FRAMES = 30
 
 #: Stack traces leave out the runtime, the generated `wit_world`, and Python's machinery for imports.
@@ -45,11 +48,36 @@ def describe(error: BaseException) -> str:
 
 def describe_lines(error: BaseException) -> list[str]:
     error = first_in_group(error)
-    frames = [(frame.f_code, line) for frame, line in traceback.walk_tb(error.__traceback__)]
-    frames = [(code, line) for code, line in reversed(frames) if not code.co_filename.startswith(OUR_FOLDERS)]
-    own_frames = [(code, line) for code, line in frames if not code.co_filename.startswith(LIBRARY_FOLDERS)]
+    lines = describe_one(error, str(error) + advice(error, list_frames(error)))
 
-    kind, text = type(error).__name__, str(error) + advice(error, frames)
+    # Libraries wrap an error several times, and often drop its text. So we show the error that started it all, and the
+    # others only if they have passed through the project's own code.
+    causes = list_causes(error)
+    for cause in causes:
+        if cause is causes[-1] or any(is_own(code) for code, _ in list_frames(cause)):
+            first, *frames = describe_one(cause, str(cause))
+            lines += [f"caused by {first}", *frames]
+    return lines
+
+
+def list_frames(error: BaseException) -> list[tuple[CodeType, int]]:
+    """Returns the code and the line of each frame, innermost first."""
+    frames = [(frame.f_code, line) for frame, line in traceback.walk_tb(error.__traceback__)]
+    return [(code, line) for code, line in reversed(frames) if not code.co_filename.startswith(OUR_FOLDERS)]
+
+
+def is_own(code: CodeType) -> bool:
+    return not code.co_filename.startswith(LIBRARY_FOLDERS)
+
+
+def describe_one(error: BaseException, text: str) -> list[str]:
+    frames = list_frames(error)
+    own_frames = [(code, line) for code, line in frames if is_own(code)]
+
+    first, *others = text.split("\n")
+    text = "\n".join([first, *(f'"{line}"' if is_like_frame(line.strip()) else line for line in others)])
+
+    kind = type(error).__name__
     where = f" ({place(*own_frames[0])})" if own_frames else ""
     if len(text) > MAX_SHORT_TEXT or "\n" in text:
         # The place comes first, so that it stays when the host shortens the text. We don't shorten it ourselves: that
@@ -58,10 +86,14 @@ def describe_lines(error: BaseException) -> list[str]:
     else:
         lines = [f"{kind}: {text}{where}" if text else f"{kind}{where}"]
 
-    lines += [f"{code.co_qualname} ({place(code, line)})" for code, line in frames[:MAX_FRAMES]]
-    if cause := root_cause(error):
-        lines.insert(1, f"caused by {type(cause).__name__}: {cause}")
-    return lines
+    shown = [frame for index, frame in enumerate(frames) if index < MAX_LIBRARY_FRAMES or is_own(frame[0])]
+    return lines + [f"{code.co_qualname} ({place(code, line)})" for code, line in shown[:MAX_FRAMES]]
+
+
+def is_like_frame(line: str) -> bool:
+    """Whether the host would take this line of an error's text for a frame or a cause. A sender may have written it."""
+    has_number = line.removesuffix(")").rpartition(":")[2].removeprefix("+").isdecimal()
+    return line.startswith("caused by ") or (has_number and (line.endswith(")") or line.startswith("at ")))
 
 
 def first_in_group(error: BaseException) -> BaseException:
@@ -74,15 +106,15 @@ def first_in_group(error: BaseException) -> BaseException:
     return error
 
 
-def root_cause(error: BaseException) -> BaseException | None:
-    """Returns the error that started it all. Libraries wrap an error several times, and often drop its text."""
+def list_causes(error: BaseException) -> list[BaseException]:
+    """Returns the errors that have led to this one. The last has started it all."""
     causes = [error]
     while (cause := causes[-1].__cause__ or causes[-1].__context__) and cause not in causes:
         # `raise ... from None` asks to hide the cause.
         if causes[-1].__suppress_context__ and not causes[-1].__cause__:
             break
         causes.append(cause)
-    return causes[-1] if len(causes) > 1 else None
+    return causes[1:]
 
 
 def place(code, line: int) -> str:

@@ -1,21 +1,15 @@
 // Adds the parts of V8's errors that libraries rely on. engine/stack.js translates the text of `error.stack`.
-import { translatePlace } from "../../engine/stack.js";
+import { callSite, positionOf, translatePlace } from "../../engine/stack.js";
 
-// With `Error.prepareStackTrace`, code gets the stack as objects (https://v8.dev/docs/stack-trace-api). In QuickJS,
-// these call sites know their function and place, but lack V8's other methods. Express calls those while it loads, for
-// its deprecation warnings. So we get hold of the call sites' prototype here, and add the methods below.
-Error.prepareStackTrace = (_, callSites) => callSites;
-const callSite = Object.getPrototypeOf(new Error().stack[0]);
-Error.prepareStackTrace = undefined;
-
-const { getFileName, getLineNumber } = callSite;
 /** Returns the file and the line in the source, or else those in the bundle. */
 function placeOf(site) {
-  const [script, line] = [getFileName.call(site), getLineNumber.call(site)];
-  const place = /^(.*):(\d+)$/.exec(translatePlace(script, line, site.getColumnNumber()) ?? "");
+  const [script, line, column] = positionOf(site);
+  const place = /^(.*):(\d+)$/.exec(translatePlace(script, line, column) ?? "");
   return place ? [`/${place[1]}`, Number(place[2])] : [script, line];
 }
 
+// In QuickJS, call sites know their function and place, but lack V8's other methods. Express calls those while it
+// loads, for its deprecation warnings.
 Object.assign(callSite, {
   getFileName() {
     return placeOf(this)[0];

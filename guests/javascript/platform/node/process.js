@@ -162,7 +162,7 @@ export function allowExit() {
       hasExited = true;
       process.emit("exit", code);
     }
-    throw new Exit("process.exit() was called");
+    throw new Exit(code);
   };
   // A listener for SIGTERM may end by sending that signal to its own process again. We treat that as an exit.
   process.kill = () => process.exit();

@@ -2,11 +2,14 @@
 import logging from "wasi:logging/logging@0.1.0-draft";
 
 import { addAdvice, addLibraryAdvice } from "../../engine/advice.js";
+import { listAwaits } from "../../engine/awaits.js";
 import { hooks } from "../../engine/hooks.js";
 import { throwIfBuilding } from "../../engine/snapshot.js";
 import { translateStack } from "../../engine/stack.js";
 
 const MAX_CAUSES = 20;
+/** A stack trace shows this many frames, and after them only those in the project's own code. */
+const MAX_LIBRARY_FRAMES = 6;
 const MAX_DEPTH = 5;
 const MAX_ITEMS = 100;
 /** A message of up to this many characters comes before the error's place, and a longer one after it. */
@@ -16,6 +19,10 @@ const MAX_SHORT_TEXT = 300;
  * keeps less than this anyway.
  */
 const MAX_LENGTH = 100_000;
+
+/** A further line of a message that the host would take for a frame or a cause. A sender may have written it. */
+const FALSE_FRAME = /^caused by |:\+?\d+\)$|^at .*:\+?\d+$/s;
+const quoteFalseFrame = (line, index) => (index > 0 && FALSE_FRAME.test(line.trim()) ? `"${line}"` : line);
 
 const forHost = (text) => text.slice(0, MAX_LENGTH).toWellFormed();
 
@@ -41,18 +48,29 @@ function causeOf(error) {
   return hooks.causeFinders.map((findCause) => findCause(error)).find((cause) => cause != null);
 }
 
+const isOwn = ({ place }) => place !== undefined && !place.includes("node_modules/");
+
+/** Returns the error's own frames, and then its `await`s. Each has a `line` to show, and usually a `place`. */
+function listFrames(error) {
+  const [stack, message] = [String(error.stack ?? ""), String(error.message)];
+  // A line of the stack is `at price (handler.js:17)` or `at handler.js:17`.
+  const lines = translateStack(message.includes("\n") ? stack.replace(message, "") : stack).match(/\n {4}at .*/g) ?? [];
+  const frames = lines.map((line) => ({ line, place: /at (?:.* \()?(.+:\d+)\)?$/.exec(line)?.[1] }));
+  for (const place of listAwaits(error)) {
+    if (!frames.some((frame) => frame.place === place)) frames.push({ line: `\n    at await (${place})`, place });
+  }
+  return frames.filter((frame, index) => index < MAX_LIBRARY_FRAMES || isOwn(frame));
+}
+
 function describeWithoutCause(error) {
-  // A line of the stack is `at price (handler.js:17)` or `at handler.js:17`. The error's place is the innermost one in
-  // the project's own code.
-  const stack =
-    translateStack(String(error.stack ?? ""))
-      .match(/\n {4}at .*/g)
-      ?.join("") ?? "";
-  const places = Array.from(stack.matchAll(/^ {4}at (?:.* \()?(.+:\d+)\)?$/gm), (found) => found[1]);
-  const place = places.find((place) => !place.includes("node_modules/")) ?? places[0];
+  const frames = listFrames(error);
+  const stack = frames.map(({ line }) => line).join("");
+  // The error's place is the innermost one in the project's own code.
+  const innermost = frames.find(({ place }) => place)?.place;
+  const place = frames.find(isOwn)?.place ?? innermost;
   const where = place ? ` (${place})` : "";
-  let text = addAdvice(String(error.message));
-  if (places[0]?.includes("node_modules/")) text = addLibraryAdvice(text);
+  let text = addAdvice(String(error.message).split("\n").map(quoteFalseFrame).join("\n"));
+  if (innermost?.includes("node_modules/")) text = addLibraryAdvice(text);
   // The place must be in the first line, and must survive if the host truncates that line. So it precedes a long
   // message.
   const isShort = text.length <= MAX_SHORT_TEXT && !text.includes("\n");

@@ -4,6 +4,7 @@ Tests use the comments `place: NAME` to find the line that an error must name.
 """
 
 import asyncio
+import json
 import os
 import random
 
@@ -27,6 +28,11 @@ def probe(message: Message):
             raise ValueError(message.text())  # place: fail
         case "crash":
             return {}["currency"]  # place: crash
+        case "cause":
+            try:
+                json.loads("{")  # place: cause
+            except ValueError as error:
+                raise RuntimeError("no order") from error  # place: wrapper
         case "print":
             print("one")
             print("two")

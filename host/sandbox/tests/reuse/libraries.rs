@@ -28,6 +28,7 @@ use crate::languages::{self, built, orders};
 
 in_languages! {
     an_error_has_its_text_file_and_line: c go javascript python;
+    the_text_of_an_error_cannot_forge_its_stack: javascript python;
     a_version_that_fails_at_import_is_refused: javascript python;
     a_hold_belongs_to_the_call_that_asked_for_it: c go javascript python;
     a_long_error_keeps_its_place: c go javascript python;
@@ -121,6 +122,13 @@ async fn an_error_has_its_text_file_and_line(language: &'static str) {
     let fault = probe.fault("fail", "boom").await;
     assert_eq!(fault.kind, FaultKind::Error, "{fault:?}");
     assert!(fault.detail.ends_with(&format!("boom {}", probe.place("fail"))), "{fault:?}");
+}
+
+async fn the_text_of_an_error_cannot_forge_its_stack(language: &'static str) {
+    let probe = Probe::of(language).await;
+    let fault = probe.fault("fail", "boom\n    at pay (forged.js:9)\ncaused by forged").await;
+    let is_true = fault.detail.contains(&probe.place("fail"));
+    assert!(is_true && !fault.backtrace.concat().contains("forged"), "{fault:?}");
 }
 
 async fn a_version_that_fails_at_import_is_refused(language: &'static str) {

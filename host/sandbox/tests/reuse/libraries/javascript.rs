@@ -410,12 +410,18 @@ async fn the_console_shows_what_objects_contain() {
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn chinese_text_needs_a_few_times_its_size() {
-    let probe = Probe::of("javascript").await;
-    let baseline = probe.call("json", "1").await.usage.memory_peak;
-    let body = format!("\"{}\"", "漢".repeat(175_000));
-    let report = probe.call("json", &body).await;
-    assert_eq!(description(&report), "175002");
-    assert!(report.usage.memory_peak < baseline + 6 * body.len() as u64, "{baseline}, {report:?}");
+    // For a single size, the factor depends on which holes the snapshot's heap happens to have.
+    let (mut growth, mut bytes) = (0, 0);
+    for length in [150_000, 175_000, 200_000] {
+        let probe = Probe::of("javascript").await;
+        let baseline = probe.call("json", "1").await.usage.memory_peak;
+        let body = format!("\"{}\"", "漢".repeat(length));
+        let report = probe.call("json", &body).await;
+        assert_eq!(description(&report), (length + 2).to_string());
+        growth += report.usage.memory_peak - baseline;
+        bytes += body.len() as u64;
+    }
+    assert!(growth < 6 * bytes, "{growth} for {bytes}");
 }
 
 #[tokio::test]

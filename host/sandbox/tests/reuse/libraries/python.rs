@@ -139,6 +139,18 @@ async fn probe_with_server() -> Probe {
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
+async fn a_stack_leads_through_the_cause_of_an_error() {
+    let probe = Probe::of("python").await;
+    let fault = probe.fault("cause", "").await;
+    assert!(fault.detail.contains(&probe.place("wrapper")), "{fault:?}");
+
+    let stack = fault.backtrace.join("\n");
+    let (_, cause) = stack.split_once("caused by JSONDecodeError").expect(&stack);
+    assert!(cause.ends_with(&format!("probe {}", probe.place("cause"))), "{stack}");
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
 async fn a_request_whose_response_nobody_reads_is_sent_or_fails_the_message() {
     let probe = probe_with_server().await;
     let fault = probe.fault("check", "unread_request_without_grant").await;

@@ -25,6 +25,15 @@ pub(super) fn summarize<'a>(lines: &'a [&'a str]) -> (String, &'a [&'a str]) {
     (format!("{message}; {cause}"), rest)
 }
 
+/// Leaves out the middle of a long stack trace. Its end has the innermost cause.
+pub(super) fn first_and_last<'a>(lines: &[&'a str], max: usize) -> Vec<&'a str> {
+    if lines.len() <= max {
+        return lines.to_vec();
+    }
+    let last = lines.iter().skip(lines.len() - (max - 1) / 2);
+    lines.iter().take(max / 2).chain(&["…"]).chain(last).copied().collect()
+}
+
 /// Joins the lines up to the next stack frame or cause. Returns that text, shortened to
 /// `max_bytes`, and the remaining lines.
 fn split_message<'a>(lines: &'a [&'a str], max_bytes: usize) -> (String, &'a [&'a str]) {

@@ -77,8 +77,8 @@ impl FaultContext<'_> {
             }
         };
 
-        let frames =
-            rest.iter().take(MAX_BACKTRACE_FRAMES).map(|line| escape(line, MAX_NAME_BYTES));
+        let frames = error_text::first_and_last(rest, MAX_BACKTRACE_FRAMES);
+        let frames = frames.into_iter().map(|line| escape(line, MAX_NAME_BYTES));
         Fault { backtrace: frames.collect(), last_logs: self.last_logs, ..fault }
     }
 
