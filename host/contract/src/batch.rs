@@ -107,8 +107,12 @@ impl BatchReport {
         });
 
         shared.usage = share_of(shared.usage, u32::try_from(messages).unwrap_or(u32::MAX).max(1));
-        let report =
-            |result| CallReport { result, output: std::mem::take(&mut shared.output), ..shared };
+        let report = |result| CallReport {
+            result,
+            output: std::mem::take(&mut shared.output),
+            diagnosis: shared.diagnosis.clone(),
+            ..shared
+        };
         results.into_iter().map(report).collect()
     }
 }
@@ -158,6 +162,7 @@ fn share_of(usage: CallUsage, messages: u32) -> CallUsage {
         bytes_out: usage.bytes_out / u64::from(messages),
         requests: usage.requests / u64::from(messages),
         sent_bytes: usage.sent_bytes / u64::from(messages),
+        has_written: usage.has_written,
     }
 }
 

@@ -19,7 +19,7 @@ use crate::host_headers::{
     is_redriven, make_room_for_rejection, remove_redrive_headers, without_rejection,
 };
 use crate::message::TYPE_HEADER;
-use crate::{Count, Headers, Message, Reason, Timestamp};
+use crate::{Count, Diagnosis, Headers, Message, Reason, Timestamp};
 
 /// Marks the end of a shortened text.
 const ELLIPSIS: &str = "…";
@@ -156,9 +156,22 @@ pub struct RejectionMetadata {
     /// How many of the fields above are written, in the order of `pairs`.
     /// `Outgoing::reduce_metadata` lowers this number.
     pub kept: usize,
+    /// Only the host's store gets it.
+    pub diagnosis: Option<Arc<Diagnosis>>,
 }
 
 impl RejectionMetadata {
+    /// Adds all fields to the headers of a copy in the host's store, even those that the broker had
+    /// no room for.
+    pub fn add_all_to(self, headers: &mut Headers) {
+        if let Some(diagnosis) = &self.diagnosis {
+            diagnosis.add_to(headers);
+        }
+        for (name, value) in (Self { kept: usize::MAX, ..self }).pairs() {
+            headers.set(name, value);
+        }
+    }
+
     /// The names and values to write. The most useful come first.
     #[must_use]
     pub fn pairs(&self) -> Vec<(&'static str, String)> {
@@ -348,6 +361,7 @@ pub fn to_dead_letter(
             rejected_by: text(origin.rejected_by),
             deliveries: count.deliveries(),
             kept: if code.is_some() { names::RESERVED.len() } else { names::RESERVED.len() - 1 },
+            diagnosis: None,
         }),
     }
 }

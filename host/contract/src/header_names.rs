@@ -24,7 +24,10 @@ pub const REJECTED_BY: &str = "rejectedBy";
 /// The number of deliveries, including the rejected one.
 pub const DELIVERY_COUNT: &str = "deliveryCount";
 
-/// All names of the rejection metadata.
+/// A [`Diagnosis`](crate::Diagnosis) in JSON.
+pub const DIAGNOSIS: &str = "pumphouse-diagnosis";
+
+/// The names of the rejection metadata that brokers get.
 pub const RESERVED: [&str; 10] = [
     ORIGINAL_TOPIC,
     ORIGINAL_MESSAGE_TYPE,

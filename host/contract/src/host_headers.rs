@@ -24,9 +24,13 @@ pub fn is_dead_letter(headers: &Headers) -> bool {
     reasons.any(|(_, value)| value.as_str().and_then(Reason::from_wire_name).is_some())
 }
 
+fn is_metadata(name: &str) -> bool {
+    names::RESERVED.contains(&name) || name == names::DIAGNOSIS
+}
+
 /// Whether the name is that of rejection metadata, after any number of [`SENT_PREFIX`].
 fn needs_prefix(name: &str) -> bool {
-    names::RESERVED.contains(&name.trim_start_matches(SENT_PREFIX))
+    is_metadata(name.trim_start_matches(SENT_PREFIX))
 }
 
 /// Renames a sender's headers that have the names of the rejection metadata.
@@ -44,7 +48,7 @@ pub fn make_room_for_rejection(headers: &Headers) -> Headers {
 #[must_use]
 pub fn without_rejection(headers: &Headers) -> Headers {
     let has_metadata = is_dead_letter(headers);
-    let sent = headers.iter().filter(|(name, _)| !(has_metadata && names::RESERVED.contains(name)));
+    let sent = headers.iter().filter(|(name, _)| !(has_metadata && is_metadata(name)));
     sent.map(|(name, value)| {
         let original = name.strip_prefix(SENT_PREFIX).filter(|name| needs_prefix(name));
         (original.unwrap_or(name), value.clone())
@@ -104,7 +108,7 @@ pub fn set_redrive_headers(headers: &mut Headers, values: [Option<String>; 5]) {
 /// False for the headers that a rejection or a redrive may add or remove.
 pub(crate) fn survives_redrive(name: &str) -> bool {
     !(names::REDRIVE.contains(&name.strip_prefix(OWN_PREFIX).unwrap_or(name))
-        || names::RESERVED.contains(&name)
+        || is_metadata(name)
         || names::COUNTERS.contains(&name)
         || name.starts_with(names::MOVED_PREFIX))
 }

@@ -52,6 +52,7 @@ pub mod copy;
 pub mod count;
 mod dead_letter_result;
 pub mod decide;
+mod diagnosis;
 pub mod effective_limits;
 mod error;
 pub mod event_source;
@@ -94,6 +95,7 @@ pub use decide::{
     Admission, Decision, DeliveryInfo, RejectionCause, admit, decide, estimate_age, full_backoff,
     short_backoff,
 };
+pub use diagnosis::Diagnosis;
 pub use error::{TextError, with_causes};
 pub use findings::{Address, Finding, Rule, Severity, SubscriptionInfo, review};
 pub use lease::{Lease, LeaseBudget};

@@ -3,10 +3,12 @@
 //! Codes such as C-10 refer to `docs/how-it-works/rules.md`.
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::Diagnosis;
 use crate::concurrency::Trouble;
 
 /// The handler's answer.
@@ -269,6 +271,8 @@ pub struct CallUsage {
     pub requests: u64,
     /// The part of `bytes_out` that went into HTTP requests and TCP connections.
     pub sent_bytes: u64,
+    /// Whether it may have changed a server: it has sent a request such as a POST, or used a socket.
+    pub has_written: bool,
 }
 
 /// The result of a call and the resources that it used. `T` is the handler's answer: the outcome of
@@ -294,6 +298,8 @@ pub struct CallReport<T = Outcome> {
     pub has_write_after_commit: bool,
     /// The worst that its servers have answered, even if the handler has coped with it.
     pub trouble: Option<Trouble>,
+    /// For a dead letter. `None` if the handler has acknowledged all messages.
+    pub diagnosis: Option<Arc<Diagnosis>>,
 }
 
 impl CallReport {
@@ -309,6 +315,7 @@ impl CallReport {
             was_aborted: false,
             has_write_after_commit: false,
             trouble: None,
+            diagnosis: None,
         }
     }
 
@@ -335,6 +342,7 @@ impl<T> CallReport<T> {
             was_aborted: self.was_aborted,
             has_write_after_commit: self.has_write_after_commit,
             trouble: self.trouble,
+            diagnosis: self.diagnosis,
         }
     }
 }

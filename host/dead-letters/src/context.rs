@@ -17,7 +17,7 @@ use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::ports::{UnsentKey, UnsentStore};
 use pumphouse_contract::store::{KeyStore, StoreError};
 use pumphouse_store::Store;
-use pumphouse_store::dead_letters::{DeadLetter, Entry, EntryState, Filter, Index, Owner};
+use pumphouse_store::dead_letters::{DeadLetter, Entry, EntryState, Filter, Index, Owner, Query};
 use pumphouse_store::tokens::Tokens;
 use pumphouse_store::unsent::QueuedUnsent;
 
@@ -106,6 +106,11 @@ impl Context {
             Some(owner) => owner.destinations.iter().cloned().collect(),
             None => self.destination_names(),
         }
+    }
+
+    pub(crate) fn query_for(&self, filter: &Filter) -> Query {
+        let configured = Vec::from_iter(self.destination_names_for(filter));
+        Query { filter: filter.clone(), configured }
     }
 
     /// The dead letter with this id, if the index or `overflow` has its message. Unlike

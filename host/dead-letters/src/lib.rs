@@ -60,7 +60,8 @@
 //! `sharing.rs` lets any host answer requests about another host's jobs.
 //!
 //! [`IndexingSink`] adds the host's own rejections to the index, and `query.rs` answers summaries
-//! and lists. The crate learns about brokers and subscriptions only through a [`Catalog`].
+//! and lists, with `search.rs` for words in the messages. The crate learns about brokers and
+//! subscriptions only through a [`Catalog`].
 //!
 //! Imports point one way: from `service.rs` to `plan.rs` and `pass/`, from there to `redrive.rs`,
 //! and on to `job.rs`, `context.rs` and `catalog.rs`.
@@ -79,6 +80,7 @@ mod plan;
 mod progress;
 mod query;
 mod redrive;
+mod search;
 mod selection;
 mod service;
 mod sharing;

@@ -9,7 +9,7 @@ use pumphouse_store::dead_letters::{Entry, EntryState, Filter, Stored};
 use crate::catalog::DestinationInfo;
 use crate::context::{Context, JobResult, PAGE_SIZE};
 use crate::job::Job;
-use crate::query::query_for;
+use crate::search;
 use crate::selection::Selection;
 
 pub(crate) struct Plan<'a> {
@@ -23,7 +23,13 @@ impl<'a> Plan<'a> {
     pub(crate) async fn new(context: &Context, job: &'a Job) -> JobResult<Self> {
         let (request, filter) = (&job.request, &job.request.filter);
         let (started_at, dated_ahead) = (job.started_at, find_dated_ahead(context, job).await?);
-        let selection = |known_ids| Selection { request, started_at, dated_ahead, known_ids };
+        let found = match filter.search {
+            Some(_) if !request.is_scan() => search::ids(context, filter).await?,
+            _ => HashSet::new(),
+        };
+        let found = found.into();
+        let selection =
+            |known_ids| Selection { request, started_at, dated_ahead, known_ids, found };
         if request.is_scan() && filter.missing {
             // A missing dead letter is one that only the index still has, so there is nothing to
             // read.
@@ -63,7 +69,7 @@ impl<'a> Plan<'a> {
 async fn find_dated_ahead(context: &Context, job: &Job) -> JobResult<HashSet<String>> {
     let (since, missing) = (Some(job.started_at), job.request.filter.missing);
     let filter = Filter { since, missing, ..Filter::default() };
-    let query = query_for(context, &filter);
+    let query = context.query_for(&filter);
 
     let (mut ids, mut after) = (HashSet::new(), None);
     loop {

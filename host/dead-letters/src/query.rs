@@ -9,13 +9,14 @@ use futures_util::StreamExt;
 use futures_util::future::try_join;
 use pumphouse_contract::ports::StoreError;
 use pumphouse_store::dead_letters::{
-    DestinationCount, Entry, EntryCount, EntryState, Filter, MAX_GROUPS, Page, Query, Stored,
+    BODY_START_BYTES, DestinationCount, Entry, EntryCount, EntryState, Filter, MAX_GROUPS, Page,
     Summary,
 };
 use tokio::time::sleep;
 
 use crate::context::{Context, Depths, NO_ROOM};
 use crate::owner::OwnerCheck;
+use crate::search;
 
 /// How long a summary waits for the brokers.
 const DEPTH_TIMEOUT: Duration = Duration::from_millis(500);
@@ -24,12 +25,12 @@ const DEPTH_TIMEOUT: Duration = Duration::from_millis(500);
 const RECORD_DELAY: Duration = Duration::from_millis(200);
 
 /// Groups and counts the dead letters that match. If a broker counts more than the index, the index
-/// may only be lagging, so it is read once more after a short delay.
+/// may only be lagging, so it is read once more after a short delay, unless it takes a search.
 pub(crate) async fn summarize(context: &Context, filter: &Filter) -> Result<Summary, StoreError> {
     let depths = context.depths(context.destination_names_for(filter));
     let depths: Depths = depths.take_until(sleep(DEPTH_TIMEOUT)).collect().await;
     let summary = count(context, filter, &depths).await?;
-    if !summary.destinations.iter().any(DestinationCount::has_unknown) {
+    if filter.search.is_some() || !summary.destinations.iter().any(DestinationCount::has_unknown) {
         return Ok(summary);
     }
 
@@ -49,12 +50,17 @@ async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Su
     let mut counts: HashMap<_, _> =
         configured.iter().map(|name| (name.clone(), new_count(name))).collect();
 
-    let groups = context.index.groups(query_for(context, filter));
+    let groups = async {
+        match filter.search {
+            Some(_) => search::groups(context, filter).await,
+            None => context.index.groups(context.query_for(filter)).await,
+        }
+    };
     let entry_counts = match &filter.owner {
         Some(owner) => context.index.counts_of(owner.destinations.clone()),
         None => context.index.counts(),
     };
-    let (groups, mut entry_counts) = try_join(groups, entry_counts).await?;
+    let (mut groups, mut entry_counts) = try_join(groups, entry_counts).await?;
 
     // Count the `Resolved` entries last, because their arm below needs the number of waiting ones.
     entry_counts.sort_by_key(|entries| entries.state == EntryState::Resolved);
@@ -76,11 +82,12 @@ async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Su
 
     let mut total: u64 = groups.iter().map(|group| group.count).sum();
     let mut with_matches: HashSet<_> = groups.iter().map(|it| it.destination.clone()).collect();
-    if groups.len() == MAX_GROUPS {
+    groups.truncate(MAX_GROUPS);
+    if groups.len() == MAX_GROUPS && filter.search.is_none() {
         // The list of groups may have been cut off, so count the matches separately. That count can
         // be lower than the sum of the groups, if dead letters were removed between the two
         // requests. Use the higher number.
-        let matches = context.index.count_matches(query_for(context, filter)).await?;
+        let matches = context.index.count_matches(context.query_for(filter)).await?;
         total = total.max(matches.values().sum());
         with_matches.extend(matches.into_keys());
     }
@@ -92,7 +99,11 @@ async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Su
     }
     let destinations = context.destinations_for(filter, &with_matches, depths);
     let destinations = destinations.iter().filter_map(|it| counts.remove(&it.name)).collect();
-    Ok(Summary { total, groups, destinations })
+    let has_hidden = filter.owner.as_ref().is_some_and(|owner| {
+        let used = context.catalog.destinations_of(&owner.tenant);
+        used.iter().any(|it| !it.is_unused && !owner.destinations.contains(&it.name))
+    });
+    Ok(Summary { total, groups, destinations, has_hidden })
 }
 
 pub(crate) async fn list(
@@ -101,8 +112,11 @@ pub(crate) async fn list(
     after: Option<String>,
     limit: usize,
 ) -> Result<Page, StoreError> {
-    let query = query_for(context, filter);
-    let mut entries = context.index.list(query, after, limit.saturating_add(1)).await?;
+    let with_next = limit.saturating_add(1);
+    let mut entries = match filter.search {
+        Some(_) => search::list(context, filter, after, with_next).await?,
+        None => context.index.list(context.query_for(filter), after, with_next).await?,
+    };
 
     let has_more = entries.len() > limit;
     entries.truncate(limit);
@@ -110,10 +124,11 @@ pub(crate) async fn list(
 
     let mut withheld = find_unknown_owners(context, filter, &entries).await;
     entries.retain(|entry| !withheld.contains_key(&entry.id));
-    for id in find_without_message(context, &entries).await? {
-        withheld.insert(id, NO_ROOM.to_owned());
+    let body_starts = read_body_starts(context, &entries).await?;
+    for entry in entries.iter().filter(|entry| !body_starts.contains_key(&entry.id)) {
+        withheld.insert(entry.id.clone(), NO_ROOM.to_owned());
     }
-    Ok(Page { entries, next, withheld })
+    Ok(Page { entries, next, withheld, body_starts })
 }
 
 /// The entries that the filter selects by subscription, handler or group, although a sender may
@@ -138,27 +153,21 @@ async fn find_unknown_owners(
     unknown
 }
 
-/// The ids of the dead letters whose messages the host doesn't have.
-async fn find_without_message(
+/// Has no entry for a dead letter whose message the host doesn't have.
+async fn read_body_starts(
     context: &Context,
     entries: &[Entry],
-) -> Result<Vec<String>, StoreError> {
-    let ids: Vec<_> = entries.iter().map(|entry| entry.id.clone()).collect();
-    let stored = context.index.stored(ids.clone()).await?;
+) -> Result<BTreeMap<String, String>, StoreError> {
+    let ids = entries.iter().map(|entry| entry.id.clone()).collect();
+    let stored = context.index.body_starts(ids).await?;
 
     let overflow = context.overflow.lock();
-    let mut without_message = Vec::new();
-    for (id, stored) in ids.into_iter().zip(stored) {
-        if stored != Stored::Message && overflow.get(&id).is_none() {
-            without_message.push(id);
-        }
-    }
-    Ok(without_message)
-}
-
-pub(crate) fn query_for(context: &Context, filter: &Filter) -> Query {
-    Query {
-        filter: filter.clone(),
-        configured: Vec::from_iter(context.destination_names_for(filter)),
-    }
+    let start_of = |Entry { id, .. }: &Entry| {
+        let in_memory = overflow.get(id).map(|letter| &*letter.message.body);
+        let body = stored.get(id).map(Vec::as_slice).or(in_memory)?;
+        let start = String::from_utf8_lossy(body.get(..BODY_START_BYTES).unwrap_or(body));
+        // The end may be half of a character.
+        Some((id.clone(), start.trim_end_matches(char::REPLACEMENT_CHARACTER).to_owned()))
+    };
+    Ok(entries.iter().filter_map(start_of).collect())
 }

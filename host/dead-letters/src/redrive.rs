@@ -92,6 +92,9 @@ impl<'a> Redriver<'a> {
         }
 
         let subscription = self.subscription_for(&letter.entry)?.to_owned();
+        if self.options.forbidden.contains(&subscription) {
+            return Err(Failed(Redrive::explain_forbidden(&subscription)));
+        }
         let target = self.check_target(&letter, &subscription, owners).await?;
         let pump = target.pump.as_ref().ok_or(Failed(NOT_STARTED.into()))?;
 

@@ -2,7 +2,8 @@
 
 use std::collections::HashSet;
 
-use pumphouse_contract::Timestamp;
+use parking_lot::Mutex;
+use pumphouse_contract::{Message, Timestamp};
 use pumphouse_store::dead_letters::{Entry, JobRequest};
 
 pub(crate) struct Selection<'a> {
@@ -16,6 +17,8 @@ pub(crate) struct Selection<'a> {
     /// are compared with the ids of the original messages, but these never are. Otherwise a sender
     /// could give its message the id of a dead letter, and the job would select that message too.
     pub(crate) known_ids: HashSet<String>,
+    /// The ids of the dead letters that the filter's `search` has found so far.
+    pub(crate) found: Mutex<HashSet<String>>,
 }
 
 impl Selection<'_> {
@@ -28,7 +31,19 @@ impl Selection<'_> {
             // would then redrive it again and again.
             None => !self.is_after_start(entry),
         };
-        !self.request.is_scan() && is_eligible && filter.matches(entry)
+        let is_found = || filter.search.is_none() || self.found.lock().contains(&entry.id);
+        !self.request.is_scan() && is_eligible && filter.matches(entry) && is_found()
+    }
+
+    /// Whether the filter matches a dead letter that a pass has received. Call it before
+    /// [`Self::includes`], because the index may not have had the message for the search.
+    pub(crate) fn check_received(&self, entry: &Entry, message: &Message) -> bool {
+        let filter = &self.request.filter;
+        let is_match = filter.matches(entry) && filter.finds(entry, Some(message));
+        if is_match && filter.search.is_some() {
+            self.found.lock().insert(entry.id.clone());
+        }
+        is_match
     }
 
     /// Whether the dead letter was rejected after the job's start.

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
-use pumphouse_contract::{Message, Outgoing, RejectionMetadata, TextError};
+use pumphouse_contract::{Message, Outgoing, TextError};
 use pumphouse_store::dead_letters::{DeadLetter, Index};
 
 /// Wraps the publisher of a dead-letter queue. It records each dead letter in the index, once the
@@ -23,12 +23,7 @@ impl IndexingSink {
         let Outgoing { mut headers, content_type, ordering_key, body, rejection, .. } = outgoing;
         let Some(metadata) = rejection else { return };
         let now = metadata.timestamp;
-
-        // If the broker allows too few headers, only the first `kept` fields of the rejection
-        // metadata were published. The index gets all fields.
-        for (name, value) in (RejectionMetadata { kept: usize::MAX, ..metadata }).pairs() {
-            headers.set(name, value);
-        }
+        metadata.add_all_to(&mut headers);
 
         let published_at = Some(now);
         let message = Message { id, headers, content_type, ordering_key, published_at, body };

@@ -57,7 +57,7 @@ pub use pumphouse_protocol::MIN_SECRET_BYTES;
 pub use pumphouse_protocol::bundle::FILES_SECTION;
 pub use pumphouse_protocol::network::{HttpGrant, HttpHost, HttpRule, HttpScheme, TcpRule};
 pub use pumphouse_supervisor::*;
-pub use pumphouse_worker::{HttpMock, has_seccomp, run_worker};
+pub use pumphouse_worker::{HttpMock, has_seccomp, run_worker, split_script};
 
 /// Starts a sandbox. Needs no Tokio runtime.
 ///

@@ -90,6 +90,7 @@ pub fn sample_metadata() -> RejectionMetadata {
         deliveries: 3,
         cause: None,
         kept: 8,
+        diagnosis: None,
     }
 }
 

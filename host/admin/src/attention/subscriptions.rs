@@ -54,6 +54,9 @@ fn condition(subscription: &Subscription) -> Option<Item> {
         "starting" => ("is starting".to_owned(), Some("its broker hasn't answered yet")),
         "held" => ("is held".to_owned(), Some("its handler has asked for a hold")),
         "draining" => ("is draining".to_owned(), Some("it finishes its last messages")),
+        "paused" if subscription.in_flight > 0 => {
+            ("is paused".to_owned(), Some("its handler still runs for the messages in progress"))
+        }
         other => (format!("is {other}"), None),
     };
     let text = match waiting.unwrap_or_default() {

@@ -31,7 +31,8 @@ fn with_subscriptions<const N: usize>(subscriptions: [Subscription; N]) -> Statu
 
 /// Each item as one line.
 fn lines(status: &Status, chart: Option<&TimelineChart>) -> Vec<String> {
-    let summary = Summary { total: 0, groups: Vec::new(), destinations: Vec::new() };
+    let summary =
+        Summary { total: 0, groups: Vec::new(), destinations: Vec::new(), has_hidden: false };
     let items = find(status, Ok(&summary), chart, NOW).into_iter();
     items
         .map(|it| format!("{} {}: {}", it.subject, it.text, it.detail.unwrap_or_default()))

@@ -6,9 +6,9 @@ use std::time::Duration;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query};
 use axum::http::StatusCode;
-use pumphouse_contract::Timestamp;
 use pumphouse_contract::store::StoreResult;
-use pumphouse_store::dead_letters::{DeadLetter, Entry, Filter, Page, Summary};
+use pumphouse_contract::{Diagnosis, Timestamp};
+use pumphouse_store::dead_letters::{DeadLetter, Entry, Filter, Page, Search, Summary};
 use pumphouse_store::tokens::Role;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
@@ -40,6 +40,9 @@ pub(crate) struct ListQuery {
     reason: Option<String>,
     /// A part of the error.
     text: Option<String>,
+    /// Words that must all be in the id, body, headers or error, in any letter case.
+    #[param(value_type = Option<String>, pattern = r"\S", max_length = 256)]
+    search: Option<Search>,
     /// The earliest time of rejection.
     since: Option<Timestamp>,
     /// The latest time of rejection.
@@ -58,7 +61,9 @@ impl From<ListQuery> for Filter {
     fn from(query: ListQuery) -> Self {
         let duplicates = query.duplicates.unwrap_or(false);
         let missing = query.missing.unwrap_or(false);
-        let ListQuery { ids, group, subscription, handler, reason, text, since, until, .. } = query;
+        let ListQuery {
+            ids, group, subscription, handler, reason, text, search, since, until, ..
+        } = query;
         let ids = ids.map(|ids| ids.split(',').map(str::to_owned).collect());
         Self {
             ids,
@@ -67,6 +72,7 @@ impl From<ListQuery> for Filter {
             handler,
             reason,
             text,
+            search,
             since,
             until,
             duplicates,
@@ -83,6 +89,9 @@ pub struct JsonDeadLetter {
     pub entry: Entry,
     /// The message in the destination, with the rejection metadata as headers.
     pub message: JsonMessage,
+    /// Null if its last call left nothing to show, or the host has only the broker's copy.
+    #[serde(default)]
+    pub diagnosis: Option<Diagnosis>,
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -129,10 +138,16 @@ pub(crate) async fn list_dead_letters(
     let ports = caller.ports(Role::Read)?;
     let Query(mut query) = query?;
     let (after, limit) = (query.after.take(), page_size(query.limit));
-    Ok(json_response(
-        StatusCode::OK,
-        in_time(ports.dead_letters.list(query.into(), after, limit)).await?,
-    ))
+    let page = in_time(ports.dead_letters.list(query.into(), after, limit)).await?;
+    if !page.body_starts.is_empty() {
+        tracing::info!(
+            target: "pumphouse::audit",
+            caller = caller.description,
+            count = page.body_starts.len(),
+            "dead letters listed"
+        );
+    }
+    Ok(json_response(StatusCode::OK, page))
 }
 
 /// Returns a dead letter with its message
@@ -173,7 +188,7 @@ pub(crate) async fn read_dead_letters(
 }
 
 /// Also records in the audit log that the caller has read the dead letter.
-fn to_json(caller: &Caller, DeadLetter { entry, message, .. }: DeadLetter) -> JsonDeadLetter {
+fn to_json(caller: &Caller, DeadLetter { entry, mut message, .. }: DeadLetter) -> JsonDeadLetter {
     tracing::info!(
         target: "pumphouse::audit",
         caller = caller.description,
@@ -183,9 +198,10 @@ fn to_json(caller: &Caller, DeadLetter { entry, message, .. }: DeadLetter) -> Js
         "dead letter read"
     );
 
+    let diagnosis = Diagnosis::take_from(&mut message.headers);
     let dead_letter_id = Some(entry.id.clone());
     let message = JsonMessage { dead_letter_id, ..JsonMessage::new(&message, &entry.destination) };
-    JsonDeadLetter { entry, message }
+    JsonDeadLetter { entry, message, diagnosis }
 }
 
 /// Waits for the store, but gives up a second before the server would close the connection. The
@@ -193,7 +209,8 @@ fn to_json(caller: &Caller, DeadLetter { entry, message, .. }: DeadLetter) -> Js
 async fn in_time<T>(request: StoreResult<'_, T>) -> ApiResult<T> {
     let limit = CONNECTION_TIMEOUT - Duration::from_secs(1);
     let Ok(result) = timeout(limit, request).await else {
-        let error = "the store didn't answer in time; it may be busy, locked or away";
+        let error = "the store didn't answer in time; it may be busy, locked or away; for a \
+                     search, also select a handler or a time, so that it reads fewer messages";
         return Err(ApiError(StatusCode::SERVICE_UNAVAILABLE, error.to_owned()));
     };
     Ok(result?)

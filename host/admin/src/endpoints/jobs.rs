@@ -102,8 +102,12 @@ pub(crate) async fn redrive(
         return Err(ApiError(StatusCode::NOT_FOUND, error));
     }
 
-    if !caller.is_operator() && !dry_run {
-        refuse_paused_targets(ports, to.as_ref().or(filter.subscription.as_ref()))?;
+    let forbidden = if caller.is_operator() { Vec::new() } else { paused_by_operator(ports) };
+    if let Some(name) = to.as_ref().or(filter.subscription.as_ref())
+        && forbidden.contains(name)
+        && !dry_run
+    {
+        return Err(ApiError(StatusCode::CONFLICT, Redrive::explain_forbidden(name)));
     }
 
     let body = body_base64.map(|text| STANDARD.decode(text)).transpose();
@@ -117,27 +121,14 @@ pub(crate) async fn redrive(
         to_handlers: Vec::from_iter(to_handlers),
         body: body.map(Into::into),
         force,
+        forbidden,
     });
     start(ports, job_request(&caller, operation, filter, dry_run), query?.0).await
 }
 
-/// Refuses a tenant's redrive to a subscription that the operator has paused. A redrive ignores
-/// pauses, so the tenant could use it to run a handler that the operator has stopped. Without a
-/// `target`, the redrive could reach any of the tenant's subscriptions, so it is refused if the
-/// operator has paused any of them.
-fn refuse_paused_targets(ports: &AdminPorts, target: Option<&String>) -> ApiResult<()> {
-    for SubscriptionStatus { name, .. } in ports.subscriptions.list() {
-        if target.is_none_or(|target| *target == name)
-            && ports.subscriptions.is_paused_by_operator(&name)
-        {
-            let error = format!(
-                "the operator has paused {name}, so only the operator can redrive to it; select \
-                 another subscription with --subscription"
-            );
-            return Err(ApiError(StatusCode::CONFLICT, error));
-        }
-    }
-    Ok(())
+fn paused_by_operator(ports: &AdminPorts) -> Vec<String> {
+    let names = ports.subscriptions.list().into_iter().map(|SubscriptionStatus { name, .. }| name);
+    names.filter(|name| ports.subscriptions.is_paused_by_operator(name)).collect()
 }
 
 /// Removes dead letters permanently

@@ -4,8 +4,8 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
-use pumphouse_contract::{Reason, Timestamp};
-use pumphouse_store::dead_letters::Filter;
+use pumphouse_contract::{Reason, TextError, Timestamp};
+use pumphouse_store::dead_letters::{Filter, Search};
 
 use super::HostOptions;
 use super::time::time;
@@ -36,7 +36,7 @@ pub(crate) enum DeadLetterCommand {
         #[arg(long, default_value_t = 50, conflicts_with = "all")]
         max: usize,
     },
-    /// Show why a message failed, with its headers and body
+    /// Show why a message failed, with its stack trace, log lines, headers and body
     Show {
         #[command(flatten)]
         selection: Selection,
@@ -107,7 +107,7 @@ pub(crate) struct RedriveOptions {
     /// Maximum number of messages per second
     #[arg(long, value_name = "NUMBER")]
     pub(crate) rate: Option<NonZeroU32>,
-    /// Replace the body of one dead letter; `-` reads standard input
+    /// Replace the body of one dead letter with this file, or the body in its edited export; `-` reads standard input
     #[arg(long, value_name = "FILE")]
     pub(crate) with_body: Option<PathBuf>,
     /// Call the handler that failed, or publish to the source of a subscription with one handler
@@ -134,6 +134,9 @@ pub(crate) enum BodyFormat {
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Filters")]
 pub(crate) struct FilterOptions {
+    /// Only messages with all these words in their id, body, headers or error, in any letter case
+    #[arg(long, global = true, value_name = "TEXT", value_parser = words)]
+    search: Option<String>,
     /// Only this group of the summary
     #[arg(long, global = true, value_name = "ID")]
     group: Option<String>,
@@ -164,12 +167,9 @@ pub(crate) struct FilterOptions {
 }
 
 impl FilterOptions {
-    pub(crate) fn with_ids(&self, ids: &[String]) -> Filter {
-        let Self { group, subscription, handler, reason, text, since, until, duplicates, missing } =
-            self.clone();
-        let ids = (!ids.is_empty()).then(|| ids.iter().cloned().collect());
-        Filter {
-            ids,
+    pub(crate) fn with_ids(&self, ids: &[String]) -> Result<Filter, TextError> {
+        let Self {
+            search,
             group,
             subscription,
             handler,
@@ -179,9 +179,27 @@ impl FilterOptions {
             until,
             duplicates,
             missing,
+        } = self.clone();
+        let ids = (!ids.is_empty()).then(|| ids.iter().cloned().collect());
+        Ok(Filter {
+            ids,
+            group,
+            subscription,
+            handler,
+            reason,
+            text,
+            search: search.map(Search::try_from).transpose()?,
+            since,
+            until,
+            duplicates,
+            missing,
             owner: None,
-        }
+        })
     }
+}
+
+fn words(text: &str) -> Result<String, TextError> {
+    text.parse::<Search>().map(String::from)
 }
 
 fn file_for_saving(text: &str) -> Result<PathBuf, &'static str> {

@@ -73,7 +73,14 @@ Each .toml file in the project's folder `test-cases` is a case:
 
   [[http]]
   url = \"https://api.example.com/price\"
-  response.body = '{\"cents\": 250}'")]
+  response.body = '{\"cents\": 250}'
+
+  [database]         # needs --database
+  prepare = \"INSERT INTO stock VALUES ('mug', 5)\"
+
+  [[database.expect]]
+  query = \"SELECT item, count FROM stock\"
+  rows = [{ item = \"mug\", count = 3 }]")]
 pub(crate) struct Test {
     /// Run only the cases that have this text in their name
     #[arg(value_name = "NAME")]
@@ -89,6 +96,9 @@ pub(crate) struct Test {
     pub(crate) handler: Option<String>,
     #[command(flatten)]
     pub(crate) database: DatabaseOption,
+    /// Let the handler connect to a test server, in place of one in `grants.tcp`; can be repeated
+    #[arg(long = "server", value_name = "[GRANTED=]HOST:PORT")]
+    pub(crate) servers: Vec<String>,
 }
 
 #[derive(Debug, Args)]

@@ -12,11 +12,13 @@ use pumphouse_contract::ports::{
     LockWait, QueryResult, Queryable, ReadUrl, SqlError, Statement, Transaction, TransactionMode,
 };
 use pumphouse_pump::OpenTransaction;
+use tokio::time::timeout;
 
 use crate::local::sandbox::HANDLER;
 use crate::store;
 
 const IN_FAILED_TRANSACTION: &str = "25P02";
+const MISPLACED_BEGIN_OR_END: [&str; 2] = ["25001", "2D000"];
 const NO_CONNECTION: &str = "08003";
 
 /// The hint for a handler that runs SQL although the command has given it no database.
@@ -47,14 +49,60 @@ impl LocalDatabase {
         self.pool.transactions() == TransactionMode::Manual
     }
 
-    pub(super) async fn begin(&self) -> Result<OpenTransaction> {
-        let transaction = match self.pool.begin(None).await.map_err(explain)? {
-            Begun::Open(transaction) if self.commits => transaction,
-            Begun::Open(transaction) => Arc::new(DryRun(transaction)),
-            Begun::Handled(_) => bail!("the database found a mark, but was given none"),
-        };
-        Ok(OpenTransaction::new(transaction, self.deadline, None))
+    /// Also returns the transaction for the command's own statements.
+    pub(super) async fn begin(&self) -> Result<(OpenTransaction, Arc<dyn Transaction>)> {
+        let transaction: Arc<dyn Transaction> =
+            match self.pool.begin(None).await.map_err(explain)? {
+                Begun::Open(transaction) if self.commits => transaction,
+                Begun::Open(transaction) => Arc::new(DryRun(transaction)),
+                Begun::Handled(_) => bail!("the database found a mark, but was given none"),
+            };
+        Ok((OpenTransaction::new(transaction.clone(), self.deadline, None), transaction))
     }
+
+    /// Runs statements of a test case. `key` is their place in its file.
+    pub(super) async fn run(
+        &self,
+        transaction: &dyn Transaction,
+        key: &str,
+        statements: &[String],
+    ) -> Result<Vec<QueryResult>> {
+        let mut results = Vec::new();
+        for text in statements {
+            let result = timeout(self.deadline, transaction.query(statement(text))).await;
+            let result = match result {
+                Ok(Err(error)) if MISPLACED_BEGIN_OR_END.contains(&&*error.code) => {
+                    Err(anyhow!("a case is one transaction, which is rolled back; remove this"))
+                }
+                Ok(result) => result.map_err(Into::into),
+                Err(_) => Err(anyhow!("no answer in time")),
+            };
+            results.push(result.with_context(|| format!("`{}` in {key} failed", text.trim()))?);
+        }
+        Ok(results)
+    }
+
+    /// Whether committing this transaction would keep a change, or the handler may have committed.
+    pub(super) async fn may_keep_changes(
+        &self,
+        transaction: &dyn Transaction,
+        is_ack: bool,
+    ) -> bool {
+        if self.is_manual() || !self.commits || !is_ack {
+            return self.is_manual();
+        }
+        let answer = transaction.query(statement("SELECT txid_current_if_assigned()")).await;
+        answer.is_ok_and(|answer| answer.rows.iter().flatten().any(Option::is_some))
+    }
+}
+
+pub(super) async fn has_failed(transaction: &dyn Transaction) -> bool {
+    let answer = transaction.query(statement("SELECT 1")).await;
+    answer.is_err_and(|error| error.code == IN_FAILED_TRANSACTION)
+}
+
+fn statement(text: &str) -> Statement {
+    Statement { text: text.to_owned(), parameters: Vec::new() }
 }
 
 /// Opens the handler's database. `None` without a URL. Connects immediately, so that a wrong URL or
@@ -141,7 +189,7 @@ impl Transaction for DryRun {
     }
 
     fn commit(&self, messages: Vec<Bytes>) -> BoxFuture<'_, Result<(), CommitError>> {
-        let check = Statement { text: "SET CONSTRAINTS ALL IMMEDIATE".into(), parameters: vec![] };
+        let check = statement("SET CONSTRAINTS ALL IMMEDIATE");
         Box::pin(async {
             match self.0.query(check).await {
                 Ok(_) => Ok(()),

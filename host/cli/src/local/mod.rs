@@ -13,7 +13,8 @@ use std::sync::Arc;
 use std::time::{Instant, SystemTime};
 
 use anyhow::{Context, Result};
-use pumphouse_contract::ports::{Batch, Interruption, Invocation, Version};
+use pumphouse_contract::batch::partial_transaction;
+use pumphouse_contract::ports::{Batch, Interruption, Invocation, QueryResult, Version};
 use pumphouse_contract::{BatchReport, CallReport, Fault, FaultKind, Outcome};
 use pumphouse_pump::{AddressedMessage, CallEffects, CallOutbox, NamedSinks, TransactionEnd};
 
@@ -29,6 +30,26 @@ pub(crate) struct LocalEffects {
     pub(crate) database: Option<LocalDatabase>,
     /// Whether an acknowledgement commits the transaction.
     pub(crate) commits: bool,
+}
+
+/// SQL that runs in the call's transaction.
+#[derive(Default)]
+pub(crate) struct Statements {
+    pub(crate) before: Vec<String>,
+    /// Runs only if the handler has acknowledged all messages.
+    pub(crate) after: Vec<String>,
+}
+
+/// What a call has done.
+pub(crate) struct LocalBatch {
+    pub(crate) report: BatchReport,
+    /// Each message's part of it.
+    pub(crate) calls: Vec<LocalCall>,
+    /// The results of [`Statements::after`].
+    pub(crate) results: Vec<QueryResult>,
+    /// Whether its fault only says that the handler hasn't acknowledged every message (B-4).
+    pub(crate) is_partial: bool,
+    pub(crate) has_changed_database: bool,
 }
 
 /// What a call has done with one message.
@@ -71,23 +92,24 @@ impl LocalEffects {
         version: &dyn Version,
         invocation: Invocation,
     ) -> Result<LocalCall> {
-        let (_, mut calls) = self.call_batch(version, invocation.into()).await?;
-        calls.pop().context("the call has no result")
+        let mut batch = self.call_batch(version, invocation.into(), &Statements::default()).await?;
+        batch.calls.pop().context("the call has no result")
     }
 
-    /// Like `call`, for several messages in one call. Returns the call's report, and each message's
-    /// part of it.
+    /// Like `call`, for several messages in one call. Also fails if one of the statements does.
     pub(crate) async fn call_batch(
         &self,
         version: &dyn Version,
         mut batch: Batch,
-    ) -> Result<(BatchReport, Vec<LocalCall>)> {
+        statements: &Statements,
+    ) -> Result<LocalBatch> {
         let outboxes = batch.iter().filter_map(|it| self.new_outbox(it).map(Arc::new)).collect();
-        let transaction = match &self.database {
-            Some(database) => Some(Box::new(database.begin().await?)),
-            None => None,
-        };
-        let effects = CallEffects { transaction, outboxes };
+        let (mut effects, mut sql) = (CallEffects { transaction: None, outboxes }, None);
+        if let Some(database) = &self.database {
+            let (open, transaction) = database.begin().await?;
+            database.run(&*transaction, "database.prepare", &statements.before).await?;
+            (effects.transaction, sql) = (Some(Box::new(open)), Some((database, transaction)));
+        }
 
         let (size, span) = (batch.size(), batch.first().effects.span.clone());
         effects.lend_to(&mut batch, span.as_ref());
@@ -97,6 +119,17 @@ impl LocalEffects {
         }
         let started = Instant::now();
         let mut report = version.call_batch(batch).await;
+
+        let (partial, is_ack) = (partial_transaction(report.outcomes()), report.has_only_acks());
+        let (mut results, mut has_changed_database) = (Vec::new(), false);
+        if let Some((database, transaction)) = sql {
+            // After a failed statement, the commit fails with a better error than a query would.
+            if is_ack && !statements.after.is_empty() && !database::has_failed(&*transaction).await
+            {
+                results = database.run(&*transaction, "database.expect", &statements.after).await?;
+            }
+            has_changed_database = database.may_keep_changes(&*transaction, is_ack).await;
+        }
 
         let mut transaction = None;
         if let Some(open) = effects.transaction {
@@ -121,7 +154,8 @@ impl LocalEffects {
             }
         };
         let calls = report.clone().split(size).into_iter().map(part).collect();
-        Ok((report, calls))
+        let is_partial = report.result == Err(partial);
+        Ok(LocalBatch { report, calls, results, is_partial, has_changed_database })
     }
 
     /// Creates the outbox, which collects the messages that the handler publishes for one incoming

@@ -76,6 +76,7 @@ fn with_pass<T>(command: &str, indexed: &str, test: impl FnOnce(&mut Checklist<'
         started_at: START,
         dated_ahead: HashSet::new(),
         known_ids: HashSet::new(),
+        found: HashSet::new().into(),
     };
     let mut pass = Checklist::new(&selection, ["work".to_owned()].into(), true);
     for entry in entries(indexed) {

@@ -343,8 +343,8 @@ impl<'a> Pass<'a> {
         let mut received = Vec::new();
         for ((letter, entry), stored) in letters.into_iter().zip(entries).zip(stored) {
             let has_ordering_key = letter.message.ordering_key.is_some();
-            let is_wanted =
-                entry.state == EntryState::Waiting && self.job.request.filter.matches(&entry);
+            let is_wanted = entry.state == EntryState::Waiting
+                && self.selection.check_received(&entry, &letter.message);
 
             if is_wanted && stored != Stored::Message {
                 overflow

@@ -184,7 +184,12 @@ impl Rejected<'_> {
         if self.incoming.is_dead_letter {
             message.headers = without_rejection(&message.headers); // the new metadata replaces it
         }
-        to_dead_letter(&message, self.incoming.count, self.reason, self.cause, origin)
+        let mut copy =
+            to_dead_letter(&message, self.incoming.count, self.reason, self.cause, origin);
+        if let Some((metadata, call)) = copy.rejection.as_mut().zip(record.call.as_ref()) {
+            metadata.diagnosis.clone_from(&call.report.diagnosis);
+        }
+        copy
     }
 
     fn description(&self) -> String {

@@ -179,8 +179,8 @@ impl Sink for QueueSink {
 
     fn publish(&self, outgoing: Outgoing) -> BoxFuture<'_, Result<String, PublishError>> {
         let Outgoing { mut headers, content_type, ordering_key, body, rejection, .. } = outgoing;
-        for (name, value) in rejection.iter().flat_map(|metadata| metadata.pairs()) {
-            headers.set(name, value);
+        if let Some(metadata) = rejection {
+            metadata.add_all_to(&mut headers);
         }
         let id = format!("{:032x}", rand::random::<u128>());
         let published_at = Some(self.batcher.sender().store.clock.wall());

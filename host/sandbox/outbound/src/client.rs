@@ -117,7 +117,7 @@ impl HttpClients {
             default_tls: OnceLock::new(),
             reserved: self.reserved.clone(),
             dials: self.tcp_dials.clone(),
-            has_network: self.mock.is_none(),
+            mock: self.mock.clone(),
         }
     }
 

@@ -110,7 +110,7 @@ impl ServerWatch<'_> {
     fn finish(mut self, result: Result<StatusCode, &Failure>) {
         self.waiting_since = None;
         let failure = result.map_or_else(Failure::of_server, |status| {
-            let has_failed = status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error();
+            let has_failed = status.is_client_error() || status.is_server_error();
             has_failed.then_some(ServerFailure::Status(status.as_u16()))
         });
         if let Some(failure) = failure {
@@ -223,7 +223,7 @@ impl Exchange<'_> {
         // would assume that no body follows, and would read the body as the next request.
         head.headers.remove(EXPECT);
 
-        self.call.traffic.add_request();
+        self.call.traffic.add_request(&head.method);
         self.call.traffic.add_sent(header_size(&head.headers) + head.uri.path().len());
         Ok(())
     }

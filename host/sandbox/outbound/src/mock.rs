@@ -20,6 +20,10 @@ pub trait HttpMock: fmt::Debug + Send + Sync {
 
     /// Reports a request that isn't allowed.
     fn report_refusal(&self, explanation: &str);
+
+    /// Returns the host and the port that get a TCP connection in place of this server. With `None`,
+    /// the connection fails.
+    fn redirect(&self, host: &str, port: u16, is_granted: bool) -> Option<(String, u16)>;
 }
 
 /// Passes a whole request to the mock.

@@ -1,8 +1,8 @@
 //! Counts the bytes of requests and responses.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use http::HeaderMap;
+use http::{HeaderMap, Method};
 
 /// Counts the requests of one call, and the bytes that it sent and received.
 #[derive(Debug, Default)]
@@ -10,10 +10,12 @@ pub(crate) struct Traffic {
     requests: AtomicU64,
     sent: AtomicU64,
     received: AtomicU64,
+    has_write: AtomicBool,
 }
 
 impl Traffic {
-    pub(crate) fn add_request(&self) {
+    pub(crate) fn add_request(&self, method: &Method) {
+        self.has_write.fetch_or(!method.is_safe(), Ordering::Relaxed);
         self.requests.fetch_add(1, Ordering::Relaxed);
     }
 
@@ -29,6 +31,11 @@ impl Traffic {
         self.requests.store(0, Ordering::Relaxed);
         self.sent.store(0, Ordering::Relaxed);
         self.received.store(0, Ordering::Relaxed);
+        self.has_write.store(false, Ordering::Relaxed);
+    }
+
+    pub(crate) fn has_write(&self) -> bool {
+        self.has_write.load(Ordering::Relaxed)
     }
 
     pub(crate) fn requests(&self) -> u64 {

@@ -109,6 +109,11 @@ impl HttpState {
         self.hooks.call.traffic.requests()
     }
 
+    /// Whether one of those requests may have changed something, as a POST does.
+    pub fn has_written(&self) -> bool {
+        self.hooks.call.traffic.has_write()
+    }
+
     /// The bytes that this call's requests have sent.
     pub fn bytes_sent(&self) -> u64 {
         self.hooks.call.traffic.sent()

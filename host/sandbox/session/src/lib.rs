@@ -39,6 +39,7 @@ use crate::runner::Runner;
 use crate::server::Server;
 use crate::state::CallState;
 pub use crate::state::{Autocommit, Connection};
+pub use crate::syntax::split_script;
 
 /// The connections of one instance of a handler.
 pub struct Session {

@@ -137,7 +137,7 @@ fn is_in_word(c: char) -> bool {
 }
 
 /// The statements of a script, without the comments before them.
-pub(crate) fn split_script(script: &str) -> impl Iterator<Item = &str> + Clone {
+pub fn split_script(script: &str) -> impl Iterator<Item = &str> + Clone {
     let mut tokens = Tokens::new(script);
     std::iter::from_fn(move || {
         let first = tokens.clone().find(|token| !token.is(";"))?;

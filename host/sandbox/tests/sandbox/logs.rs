@@ -4,7 +4,7 @@ use pumphouse_contract::Outcome;
 use pumphouse_sandbox::{Grants, HandlerSpec, Limits};
 
 use crate::common::{self, fault, guest, invocation};
-use pumphouse_contract::ports::Handler;
+use pumphouse_contract::ports::{Batch, Handler};
 
 /// Each line must have the fields that operators search for.
 #[tokio::test]
@@ -58,6 +58,18 @@ async fn printed_lines_are_in_the_fault_and_in_the_log_unless_logging_is_off() {
     let is_info = |line: &String| line.contains("as told") && line.contains(r#""level":"INFO""#);
     assert!(log.lines_with("test/loud-panic").iter().any(is_info));
     assert!(!log.lines_with("test/quiet-panic").iter().any(|line| line.contains("handler log")));
+}
+
+#[tokio::test]
+async fn a_diagnosis_has_no_lines_of_other_messages() {
+    let handler = common::load("mixed", &guest("conformance"), Limits::default()).await.unwrap();
+    let rejected = || invocation("1", r#"{"do":"log","text":"mine","then":{"do":"reject"}}"#);
+    let alone = handler.version().call(rejected()).await;
+    assert!(alone.diagnosis.unwrap().logs.concat().contains("mine"));
+
+    let batch = Batch::new([rejected(), invocation("2", r#"{"do":"log","text":"theirs"}"#)]);
+    let report = handler.version().call_batch(batch.unwrap()).await;
+    assert!(report.outcomes().len() == 2 && report.diagnosis.is_none(), "{report:?}");
 }
 
 #[tokio::test]

@@ -42,5 +42,6 @@ pub use compiler::inspect;
 pub use confine::has_seccomp;
 pub use process::run_worker;
 pub use pumphouse_outbound::HttpMock;
+pub use pumphouse_session::split_script;
 pub use threads::ThreadWorkers;
 pub use worlds::precheck::used_grants;

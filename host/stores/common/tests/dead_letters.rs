@@ -78,6 +78,7 @@ fn an_invalid_fault_offset_is_ignored() {
 fn each_field_of_a_filter_can_exclude_an_entry() {
     let entry = entry(5, "a", "no order");
     let all = || Filter {
+        search: None,
         ids: Some(["m-1".to_owned()].into()),
         group: None,
         subscription: Some("billing".into()),

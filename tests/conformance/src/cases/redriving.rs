@@ -283,8 +283,8 @@ async fn history(fixture: Fixture) -> Result<Verdict> {
         header_counts.push(letter.message.headers.len());
     }
     // The dead letter has all metadata except `rejectionCause`, which a handler's rejection lacks.
-    // The other five headers record the redrives.
+    // Five more headers record the redrives, and one has the call's log.
     let metadata = names::RESERVED.len() - 1;
-    ensure_eq("headers", header_counts, vec![metadata + 5; 3])?;
+    ensure_eq("headers", header_counts, vec![metadata + 6; 3])?;
     Ok(Holds)
 }

@@ -29,6 +29,7 @@ on_every_store!(
     a_page_can_have_only_one_destination,
     lists_and_groups_have_what_the_filter_matches,
     duplicates_can_be_selected,
+    a_search_reads_messages_in_pages_of_a_limited_size,
     several_dead_letters_come_in_the_order_of_their_ids,
     the_sizes_of_messages_come_in_the_order_of_their_ids,
     t_7_a_commit_is_stored_and_no_text_can_forge_it,
@@ -303,6 +304,20 @@ async fn an_owner_has_only_its_own_and_the_unnamed_entries_of_its_destinations(h
 
     let missing = Filter { missing: true, ..filter };
     assert_eq!(index.list(query(missing), None, 10).await.unwrap(), []);
+}
+
+async fn a_search_reads_messages_in_pages_of_a_limited_size(hosts: Hosts) {
+    let sizes = [0, 5 << 20, 5 << 20, 7];
+    let letters = Vec::from_iter((0..).zip(sizes).map(|(it, bytes)| with_body("acme", it, bytes)));
+    let ids = Vec::from_iter(add(&hosts.a, letters).await.into_iter().map(|entry| entry.id));
+    let index = &hosts.b.dead_letters;
+
+    for (after, expected) in [(None, &sizes[..3]), (Some(ids[2].clone()), &sizes[3..])] {
+        let page = index.list_with_messages(query(Filter::default()), after).await.unwrap();
+        assert_eq!(Vec::from_iter(page.into_iter().map(|it| it.1.unwrap().body.len())), expected);
+    }
+    let starts = index.body_starts(ids.clone()).await.unwrap();
+    assert_eq!(Vec::from_iter(ids.iter().map(|id| starts[id].len())), [0, 120, 120, 7]);
 }
 
 async fn the_sizes_of_messages_come_in_the_order_of_their_ids(hosts: Hosts) {

@@ -275,6 +275,7 @@ fn rejection() -> RejectionMetadata {
         deliveries: 3,
         cause: None,
         kept: 8,
+        diagnosis: None,
     }
 }
 

@@ -253,6 +253,7 @@ pub(crate) fn rejected(message: &Message, source: &str, description: &str) -> Ou
         deliveries: 1,
         cause: None,
         kept: 8,
+        diagnosis: None,
     };
     let deduplication_id = Some(message.id.clone());
     Outgoing { rejection: Some(rejection), deduplication_id, ..message.clone().into() }

@@ -14,7 +14,7 @@ use crate::output::table::table;
 use crate::remote::client::Client;
 
 pub(super) fn run(arguments: &DeadLetters, cancel: Option<&str>) -> Result<Exit> {
-    if arguments.scan || arguments.filter.with_ids(&[]) != Filter::default() {
+    if arguments.scan || arguments.filter.with_ids(&[])? != Filter::default() {
         note("error: filters and --scan don't apply to jobs; remove them");
         return Ok(Exit::Usage);
     }

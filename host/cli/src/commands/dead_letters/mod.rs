@@ -15,6 +15,7 @@ mod job;
 mod jobs;
 mod leftovers;
 mod names;
+mod new_body;
 mod save_test;
 mod show;
 
@@ -35,7 +36,6 @@ use crate::args::dead_letters::{DeadLetterCommand, DeadLetters, DiscardOptions, 
 use crate::args::quote;
 use crate::commands::status::describe_warnings;
 use crate::exit::{Exit, note, print, suggest, try_print};
-use crate::input::{MAX_MESSAGE_BYTES, read};
 use crate::remote::client::{Client, encode};
 
 const PAGE_SIZE: usize = 1_000;
@@ -55,7 +55,7 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
             | Export(selection),
         ) => (selection.ids.as_slice(), selection.all),
     };
-    let filter = arguments.filter.with_ids(ids);
+    let filter = arguments.filter.with_ids(ids)?;
     let needs_selection = !matches!(arguments.command, None | Some(List { .. }));
     if needs_selection && !all && filter.selects_all() {
         note("error: select dead letters with ids, a filter such as --group, or --all");
@@ -80,7 +80,10 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
     // The summary says how many dead letters each broker has, and how many the index has. Fetch it
     // before any list. In the other order, it could count a dead letter that arrived after the list
     // was read, and the incomplete list would look complete.
-    let summary = selected.summary()?;
+    // The other commands need no groups from it, so they spare the host a second search.
+    let search = if arguments.command.is_none() { selected.filter.search.clone() } else { None };
+    let filter = Filter { search, ..selected.filter.clone() };
+    let summary = Selected { filter, ..selected }.summary()?;
     // `is_complete` decides the exit code. It is false only if there is a sign that the command
     // overlooks dead letters: the scan failed, or a broker counts more than the index has.
     let is_complete = match scan {
@@ -93,7 +96,9 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
     // proof: either a scan has succeeded, or every broker has reported a count that equals the
     // index's count.
     let is_known = |it: &DestinationCount| !it.is_configured || it.depth == Some(it.indexed);
-    let is_certain = is_complete && (must_scan || summary.destinations.iter().all(is_known));
+    let is_certain = is_complete
+        && !summary.has_hidden
+        && (must_scan || summary.destinations.iter().all(is_known));
     match &arguments.command {
         None => selected.print_summary(&summary, is_certain)?,
         Some(List { max, .. }) => selected.list(if all { usize::MAX } else { *max }, is_certain)?,
@@ -131,6 +136,14 @@ fn check_withheld(withheld: &BTreeMap<String, String>) -> Result<()> {
     }
     ensure!(withheld.is_empty(), "skipped {}", show::count(withheld.len() as u64));
     Ok(())
+}
+
+/// A line of `list --json`.
+#[derive(Serialize)]
+struct Listed<'a> {
+    #[serde(flatten)]
+    entry: &'a Entry,
+    body_start: Option<&'a String>,
 }
 
 /// The dead letters that the command line selects.
@@ -204,22 +217,26 @@ impl Selected<'_> {
     fn print_hints(&self, summary: &Summary, was_read: bool) {
         if !self.is_exact() {
             summary.destinations.iter().flat_map(|it| show::hints(it, was_read)).for_each(note);
+            if summary.has_hidden {
+                note(show::HIDDEN);
+            }
         }
     }
 
     fn list(&self, max: usize, is_certain: bool) -> Result<()> {
-        let Page { entries, next, mut withheld } = self.entries(max)?;
-        // The list prints only entries, without headers or bodies. So if the host has sent an
-        // entry, it doesn't matter that it withholds the message. Report a dead letter as skipped
-        // only if its entry is withheld too.
+        let Page { entries, next, mut withheld, body_starts } = self.entries(max)?;
+        // A list can do without the message, so a dead letter counts as skipped only if the host
+        // withholds its entry too.
         for entry in &entries {
             withheld.remove(&entry.id);
         }
 
         if self.as_json {
-            entries.iter().for_each(|entry| print(json!(entry)));
+            for entry in &entries {
+                print(json!(Listed { entry, body_start: body_starts.get(&entry.id) }));
+            }
         } else if !entries.is_empty() {
-            print(show::list(&entries));
+            print(show::list(&entries, &body_starts));
         } else if withheld.is_empty() {
             self.print_none(is_certain);
         }
@@ -274,8 +291,7 @@ impl Selected<'_> {
     }
 
     fn redrive(&self, options: &RedriveOptions) -> Result<Exit> {
-        let body =
-            options.with_body.as_deref().map(|path| read(path, MAX_MESSAGE_BYTES)).transpose()?;
+        let body = options.with_body.as_deref().map(|path| self.read_new_body(path)).transpose()?;
         let request = RedriveRequest {
             filter: self.filter.clone(),
             all: self.all,
@@ -310,8 +326,7 @@ impl Selected<'_> {
 
     /// Reads pages until it has `max` dead letters, or all.
     fn entries(&self, max: usize) -> Result<Page> {
-        let mut all =
-            Page { entries: Vec::new(), next: Some(String::new()), withheld: BTreeMap::new() };
+        let mut all = Page { next: Some(String::new()), ..Page::default() };
         while all.entries.len() < max
             && let Some(after) = &all.next
         {
@@ -320,6 +335,7 @@ impl Selected<'_> {
             let page: Page = self.client.get(&path)?;
             all.entries.extend(page.entries);
             all.withheld.extend(page.withheld);
+            all.body_starts.extend(page.body_starts);
             all.next = page.next;
         }
         Ok(all)

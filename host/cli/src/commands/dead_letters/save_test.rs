@@ -25,15 +25,18 @@ const END: &str = "
 outcome = \"ack\"
 
 # If the handler needs them, add [secrets], [settings] and [[http]] with invented values.
+# With SQL, pass --database. A table [database] can then prepare rows and expect rows.
+# With a server such as Redis, pass --server.
 ";
 
 impl Selected<'_> {
     pub(super) fn save_test(&self, options: &SaveTestOptions) -> Result<()> {
-        let Page { entries, withheld, .. } = self.entries(usize::MAX)?;
+        let Page { entries, withheld, body_starts, .. } = self.entries(usize::MAX)?;
         check_withheld(&withheld)?;
         self.check_ids(&entries)?;
         let [entry] = entries.as_slice() else {
-            bail!("this message has several dead letters; choose one:\n{}", show::list(&entries));
+            let list = show::list(&entries, &body_starts);
+            bail!("this message has several dead letters; choose one:\n{list}");
         };
 
         let name = options.name.clone().unwrap_or_else(|| format!("dead-letter-{}", entry.id));

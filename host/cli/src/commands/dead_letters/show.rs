@@ -1,11 +1,14 @@
 //! Formats dead letters for people. Escapes all text, because handlers and senders write it.
 
+use std::collections::BTreeMap;
+use std::iter::{once, repeat};
+
 use anyhow::Result;
 use pumphouse_admin::JsonDeadLetter;
-use pumphouse_contract::Timestamp;
 use pumphouse_contract::copy::{original_headers, shorten};
 use pumphouse_contract::names::short_digest;
 use pumphouse_contract::text::without_byte_order_mark;
+use pumphouse_contract::{Diagnosis, Timestamp};
 use pumphouse_store::dead_letters::{DestinationCount, Entry, Summary};
 use pumphouse_telemetry::Escaped;
 use serde::de::IgnoredAny;
@@ -18,7 +21,10 @@ pub(super) const NONE: &str = "no dead letters found";
 pub(super) const NONE_KNOWN: &str = "this host knows no dead letters, but there may be some";
 pub(super) const NO_MATCH: &str =
     "no dead letter matches; `pumphouse dead-letters` shows all groups";
+pub(super) const HIDDEN: &str = "note: you share a dead-letter queue with other tenants, so only \
+    the operator sees the dead letters there";
 const MAX_CAUSE_BYTES: usize = 160;
+const MAX_BODY_BYTES: usize = 48;
 /// The deepest indentation of a JSON body. Without a limit, a sender could nest a body so deeply
 /// that its indentation would fill the memory.
 const MAX_INDENT_LEVELS: usize = 32;
@@ -82,19 +88,28 @@ pub(super) fn hints(destination: &DestinationCount, was_read: bool) -> Vec<Strin
     hints
 }
 
-pub(super) fn list(entries: &[Entry]) -> String {
-    let columns = [Left("ID"), Left("REJECTED"), Left("HANDLER"), Right("REDRIVES"), Left("CAUSE")];
+pub(super) fn list(entries: &[Entry], body_starts: &BTreeMap<String, String>) -> String {
+    let columns = [
+        Left("ID"),
+        Left("REJECTED"),
+        Left("HANDLER"),
+        Right("REDRIVES"),
+        Left("BODY"),
+        Left("CAUSE"),
+    ];
     let rows = entries.iter().map(|entry| {
         let handler = handler(entry.handler.as_deref(), &entry.destination);
-        let redrives = entry.redrives.to_string();
-        vec![entry.id.clone(), time(entry.rejected_at), handler, redrives, cause(entry.cause())]
+        let (rejected, redrives) = (time(entry.rejected_at), entry.redrives.to_string());
+        let words = body_starts.get(&entry.id).into_iter().flat_map(|it| it.split_whitespace());
+        let body = Escaped(&shorten(&Vec::from_iter(words).join(" "), MAX_BODY_BYTES)).to_string();
+        vec![entry.id.clone(), rejected, handler, redrives, body, cause(entry.cause())]
     });
     table(&columns, &rows.collect::<Vec<_>>())
 }
 
 pub(super) fn letter(letter: JsonDeadLetter, format: Option<BodyFormat>) -> Result<String> {
     let (entry, message) = (letter.entry, letter.message.into_message()?);
-    let fields = [
+    let rejection = [
         ("id", Some(entry.id)),
         ("destination", Some(entry.destination)),
         ("moved from", entry.moved_from),
@@ -107,6 +122,8 @@ pub(super) fn letter(letter: JsonDeadLetter, format: Option<BodyFormat>) -> Resu
         ("deliveries", entry.attempts.map(|attempts| attempts.to_string())),
         ("first error", entry.first_error),
         ("error", Some(entry.error)),
+    ];
+    let others = [
         ("redrives", (entry.redrives > 0).then(|| entry.redrives.to_string())),
         ("last redrive", entry.redrive_error),
         ("ordering key", entry.ordering_key),
@@ -116,9 +133,24 @@ pub(super) fn letter(letter: JsonDeadLetter, format: Option<BodyFormat>) -> Resu
     let headers = headers
         .iter()
         .map(|(name, value)| ("header", value.as_str().map(|it| format!("{name}: {it}"))));
-    let lines = fields.into_iter().chain(headers);
-    let lines = lines.filter_map(|(name, text)| Some(format!("{name:<14}{}\n", Escaped(&text?))));
-    Ok(format!("{}\n{}\n", lines.collect::<String>(), body(&message.body, format)))
+    let diagnosis = letter.diagnosis.as_ref().map(diagnosis).unwrap_or_default();
+    let (rejection, others) = (fields(rejection), fields(others.into_iter().chain(headers)));
+    Ok(format!("{rejection}{diagnosis}{others}\n{}\n", body(&message.body, format)))
+}
+
+fn fields(all: impl IntoIterator<Item = (&'static str, Option<String>)>) -> String {
+    let line = |(name, text): (_, Option<String>)| Some(format!("{name:<14}{}\n", Escaped(&text?)));
+    all.into_iter().filter_map(line).collect()
+}
+
+fn diagnosis(Diagnosis { stack, logs, failed_requests }: &Diagnosis) -> String {
+    let mut text = String::new();
+    for (name, lines) in [("stack", stack), ("log", logs), ("requests", failed_requests)] {
+        for (label, line) in once(name).chain(repeat("")).zip(lines) {
+            text += &format!("{label:<14}{}\n", Escaped(line));
+        }
+    }
+    text
 }
 
 fn body(bytes: &[u8], format: Option<BodyFormat>) -> String {

@@ -14,12 +14,13 @@ use pumphouse_contract::ports::{
     Batch, BatchCall, BoxFuture, Call, Event, Handler, Observer, Queues, Version,
 };
 use pumphouse_contract::{
-    BatchReport, CallReport, Decision, Fault, FaultKind, Outcome, Outgoing, Rejection,
+    BatchReport, CallReport, Decision, Fault, FaultKind, Outcome, Outgoing, Reason, Rejection,
 };
+use pumphouse_sandbox::{LoadedVersion, Sandbox};
 
 use super::input::Reply;
 use super::screen;
-use crate::local::LocalEffects;
+use crate::local::{LocalBatch, LocalEffects, Statements};
 use crate::output::render;
 
 pub(super) const QUEUE: &str = "dev";
@@ -28,7 +29,10 @@ pub(super) const QUEUE: &str = "dev";
 /// handler, and also tells it, as an `Observer`, what it decides about each message.
 #[derive(Clone)]
 pub(super) struct Deliveries {
-    version: Arc<dyn Version>,
+    sandbox: Sandbox,
+    version: Arc<LoadedVersion>,
+    /// Whether its grants or `--database` let it reach a server.
+    can_write: bool,
     effects: LocalEffects,
     /// The names in `grants.publish`, if the project has a configuration. Unlike a real host, `dev`
     /// lets the handler publish to other destinations too, but prints a hint about the missing
@@ -47,6 +51,9 @@ struct Progress {
     open: HashMap<String, OpenMessage>,
     /// The messages whose calls have ended, and that wait for the host's decision, by id.
     finished: HashMap<String, Finished>,
+    is_calling: bool,
+    /// Whether the handler has written to a server or the database since the last new message.
+    has_written: bool,
 }
 
 struct Finished {
@@ -54,6 +61,7 @@ struct Finished {
     /// Whether the call had several messages. The printed outcome must then include the message's
     /// number.
     is_shared: bool,
+    has_written: bool,
 }
 
 struct OpenMessage {
@@ -65,11 +73,21 @@ struct OpenMessage {
 
 impl Deliveries {
     pub(super) fn new(
-        version: Arc<dyn Version>,
+        sandbox: Sandbox,
+        version: Arc<LoadedVersion>,
+        can_write: bool,
         effects: LocalEffects,
         granted: Option<Vec<String>>,
     ) -> Self {
-        Self { version, effects, granted, progress: Arc::default(), publishing: Arc::default() }
+        let (progress, publishing) = Default::default();
+        Self { sandbox, version, can_write, effects, granted, progress, publishing }
+    }
+
+    /// Whether sending the last message again could repeat a write.
+    pub(super) fn may_have_written(&self) -> bool {
+        let mut progress = self.progress.lock();
+        progress.has_written |= self.version.take_has_written();
+        progress.has_written || (progress.is_calling && self.can_write)
     }
 
     pub(super) async fn publish(
@@ -81,7 +99,11 @@ impl Deliveries {
     ) -> Result<()> {
         let _publishing = self.publishing.lock().await;
         let id = queues.publish(QUEUE, message).await?;
-        self.progress.lock().open.insert(id, OpenMessage { number, reply, backtrace: Vec::new() });
+        let mut progress = self.progress.lock();
+        progress.open.insert(id, OpenMessage { number, reply, backtrace: Vec::new() });
+        // Earlier writes belong to other messages.
+        let _ = self.version.take_has_written();
+        progress.has_written = false;
         Ok(())
     }
 
@@ -94,16 +116,26 @@ impl Deliveries {
             screen::message(number, invocation.count, &invocation.message.body);
         }
 
-        let report = match self.effects.call_batch(self.version.as_ref(), batch).await {
-            Ok((report, calls)) => {
+        self.progress.lock().is_calling = true;
+        let called = self.effects.call_batch(&*self.version, batch, &Statements::default()).await;
+        let (report, mut has_written) = match called {
+            Ok(LocalBatch { report, calls, has_changed_database, .. }) => {
                 calls.iter().for_each(|call| screen::published(call, self.granted.as_deref()));
                 calls.iter().take(1).for_each(screen::missing_database);
-                report
+                let has_written = report.usage.has_written || has_changed_database;
+                (report, has_written)
             }
             Err(error) => {
-                CallReport::fault(Fault::new(FaultKind::Host, format!("{error:#}"))).into()
+                (CallReport::fault(Fault::new(FaultKind::Host, format!("{error:#}"))).into(), false)
             }
         };
+
+        let parts = report.clone().split(ids.len());
+        if self.can_write && !has_written && parts.iter().any(|part| needs_retry(&part.result)) {
+            // The call may have left a timer or an exit hook that writes.
+            self.sandbox.finish_background_work().await;
+            has_written = self.version.take_has_written();
+        }
 
         let is_shared = ids.len() > 1;
         if let Err(fault) = &report.result
@@ -111,18 +143,27 @@ impl Deliveries {
         {
             screen::failed_batch(fault);
         }
-        let parts = report.clone().split(ids.len()).into_iter();
-        let finished = parts.map(|report| Finished { report, is_shared });
-        self.progress.lock().finished.extend(ids.into_iter().zip(finished));
-        report
+        let finished = parts.into_iter().map(|report| Finished { report, is_shared, has_written });
+        let mut progress = self.progress.lock();
+        progress.is_calling = false;
+        progress.has_written |= has_written;
+        progress.finished.extend(ids.iter().cloned().zip(finished));
+        if has_written { without_retries(report, ids.len()) } else { report }
     }
 
     fn show_decision(&self, id: &str, decision: &Decision, took: Duration) {
         let mut progress = self.progress.lock();
-        let Some(Finished { report, is_shared }) = progress.finished.remove(id) else { return };
+        let Some(Finished { report, is_shared, has_written }) = progress.finished.remove(id) else {
+            return;
+        };
         let Some(mut message) = progress.open.remove(id) else { return };
 
-        let text = describe(decision, &report);
+        let is_stopped = has_written && needs_retry(&report.result);
+        let text = if is_stopped {
+            render::result(&(&report).into())
+        } else {
+            describe(decision, &report)
+        };
         let line = if is_shared { format!("#{} {text}", message.number) } else { text.clone() };
         screen::outcome(decision, report.result.as_ref().err(), &line, took);
         if let Err(fault) = report.result
@@ -130,6 +171,9 @@ impl Deliveries {
         {
             screen::backtrace(fault.frames_to_show());
             message.backtrace = fault.backtrace;
+        }
+        if is_stopped {
+            screen::not_repeated(message.number);
         }
 
         if let Some(reply) = message.reply.take() {
@@ -140,6 +184,24 @@ impl Deliveries {
             progress.open.insert(id.to_owned(), message);
         }
     }
+}
+
+fn needs_retry(result: &Result<Outcome, Fault>) -> bool {
+    matches!(result, Err(_) | Ok(Outcome::Defer(_)))
+}
+
+/// Rejects the messages that the host would retry, because a retry would repeat the call's writes.
+fn without_retries(report: BatchReport, messages: usize) -> BatchReport {
+    let to_outcome = |part: CallReport| match part.result {
+        Ok(outcome @ (Outcome::Ack | Outcome::Reject(_))) => outcome,
+        _ => {
+            let result = render::result(&(&part).into());
+            let description = format!("not retried, because the call has written: {result}");
+            Outcome::Reject(Rejection { reason: Reason::DeliveryError, description })
+        }
+    };
+    let outcomes = report.clone().split(messages).into_iter().map(to_outcome).collect();
+    report.map_result(|_| Ok(outcomes))
 }
 
 /// What the host does with the message, in the words of `pumphouse tail`.

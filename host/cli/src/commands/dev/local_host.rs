@@ -12,9 +12,8 @@ use pumphouse_build::check_exit;
 use pumphouse_config::{Config, HandlerConfig, Subscription};
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::batch::messages_per_call;
-use pumphouse_contract::ports::Handler;
 use pumphouse_runtime::{Brokers, EmbeddedBroker, Host, to_spec};
-use pumphouse_sandbox::HandlerSpec;
+use pumphouse_sandbox::{Grants, HandlerSpec};
 use tempfile::TempDir;
 use tokio::process::Command;
 
@@ -59,6 +58,8 @@ impl LocalHost {
         // database.
         let url = arguments.database.url_reader();
         let database = open_database(url, handler, spec.limits.deadline, true).await?;
+        let Grants { http, tcp, .. } = &spec.grants;
+        let can_write = http.is_some() || !tcp.is_empty() || database.is_some();
         let effects = LocalEffects { destinations: None, database, commits: true };
         let granted = handler.map(|handler| handler.grants.publish.keys().cloned().collect());
 
@@ -68,7 +69,8 @@ impl LocalHost {
         let (sandbox, loaded) = load_component(&component, spec, settings).await?;
         drop(progress);
 
-        let deliveries = Deliveries::new(loaded.version(), effects, granted);
+        let version = loaded.current().context("the component isn't loaded")?;
+        let deliveries = Deliveries::new(sandbox.clone(), version, can_write, effects, granted);
         let shown = Arc::new(deliveries.clone());
         let source: Arc<str> = subscription.map_or(QUEUE, |it| &it.source.endpoint.name).into();
         let builder = Host::builder(config).sandbox(sandbox).handler(loaded);
@@ -80,6 +82,10 @@ impl LocalHost {
             }
         });
         Ok(Self { host: builder.start().await?, deliveries, _folder: folder })
+    }
+
+    pub(super) fn may_have_written(&self) -> bool {
+        self.deliveries.may_have_written()
     }
 
     pub(super) async fn publish(

@@ -61,7 +61,8 @@ async fn run(arguments: &Dev, sources: Sources) -> Result<Exit> {
     let address = http::listen(arguments.port, sender.clone()).await?;
     let mut watcher = Watcher::new(sources);
     let admin = Admin::bind()?;
-    let mut session = Session { arguments, admin, host: None, history: VecDeque::new() };
+    let history = VecDeque::new();
+    let mut session = Session { arguments, admin, host: None, history, has_written: false };
 
     screen::status("building");
     let mut is_current = session.rebuild().await;
@@ -93,15 +94,20 @@ struct Session<'a> {
     host: Option<LocalHost>,
     /// The last messages with their numbers, oldest first.
     history: VecDeque<(u64, Outgoing)>,
+    /// Whether the last message may have made an earlier version write to a server.
+    has_written: bool,
 }
 
 impl Session<'_> {
-    /// Builds the project, replaces the host, and sends the last message again. Returns whether the
-    /// new version runs.
+    /// Builds the project, replaces the host, and sends the last message again if that repeats no
+    /// write. Returns whether the new version runs.
     async fn rebuild(&mut self) -> bool {
         let started = Instant::now();
         match LocalHost::build(self.arguments, &self.admin).await {
-            Ok(host) => self.host = Some(host),
+            Ok(host) => {
+                self.has_written |=
+                    self.host.replace(host).is_some_and(|old| old.may_have_written());
+            }
             Err(error) => {
                 screen::not_replaced(&error, self.host.is_some());
                 return false;
@@ -109,8 +115,10 @@ impl Session<'_> {
         }
         screen::status(&format!("ready in {:.1}s", started.elapsed().as_secs_f64()));
 
-        if let Some((_, message)) = self.history.back() {
-            self.send(message.clone(), None).await;
+        match self.history.back() {
+            Some((number, _)) if self.has_written => screen::not_repeated(*number),
+            Some((_, message)) => self.send(message.clone(), None).await,
+            None => {}
         }
         true
     }
@@ -129,6 +137,7 @@ impl Session<'_> {
             self.history.pop_front();
         }
         self.history.push_back((number, message.clone()));
+        self.has_written = false;
 
         if let Err(error) = self.publish(number, message, reply.clone()).await {
             let error = error.context(format!("#{number} not sent"));

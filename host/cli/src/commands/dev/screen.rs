@@ -87,6 +87,11 @@ pub(super) fn not_replaced(error: &anyhow::Error, has_old_version: bool) {
     });
 }
 
+pub(super) fn not_repeated(number: u64) {
+    let why = format!("#{number} may have changed a server or the database, so it isn't repeated");
+    status(&format!("{why}; !{number} sends it again"));
+}
+
 pub(super) fn start_of_call() {
     print("");
 }

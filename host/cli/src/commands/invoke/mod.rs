@@ -74,6 +74,9 @@ async fn call_each(
 
     let exit = call_in_order(arguments, &effects, version.as_ref(), sinks, messages).await;
     sandbox.finish_background_work().await;
+
+    let failures = loaded.current().map(|it| it.take_background_failures()).unwrap_or_default();
+    ensure!(failures.is_empty() || exit.is_err(), "{}", failures.join("; "));
     exit
 }
 

@@ -16,6 +16,7 @@ use pumphouse_contract::{Count, Message, Reason, TextError, Timestamp, text};
 use pumphouse_reader::parser::{duration, integer, one_of, string};
 use pumphouse_reader::{Code, Diagnostics, Parser, Problem, Report, Table, read_document};
 
+use super::rows::DatabaseCase;
 use crate::exit::InvalidConfig;
 use crate::messages::{self, SavedMessage};
 
@@ -28,6 +29,7 @@ pub(super) struct Case {
     pub(super) settings: BTreeMap<String, String>,
     pub(super) secrets: BTreeMap<String, String>,
     pub(super) exchanges: Vec<Exchange>,
+    pub(super) database: DatabaseCase,
 }
 
 /// One message for the handler, with the expected result: the tables `[message]` and `[expect]`.
@@ -131,8 +133,10 @@ fn parse(name: String, path: &Path, text: &str) -> Result<Case, Diagnostics> {
         let messages = read_messages(root);
         let settings = root.named_values("settings", any_text());
         let secrets = root.named_values("secrets", any_text());
+        let has_only_acks = messages.iter().flatten().all(|it| it.expected.outcome == "ack");
+        let database = DatabaseCase::read(&root.table("database"), has_only_acks);
         let (path, messages) = (path.to_owned(), messages?);
-        Some(Case { name, path, messages, settings, secrets, exchanges })
+        Some(Case { name, path, messages, settings, secrets, exchanges, database })
     });
 
     let mistakes = report.finish();

@@ -6,14 +6,15 @@ use pumphouse_config::format_duration;
 use pumphouse_contract::{CallReport, Fault, MissingGrant, Outcome, Outgoing};
 use pumphouse_pump::AddressedMessage;
 use pumphouse_telemetry::Escaped;
-use serde_json::Value;
-use similar::TextDiff;
 
 use super::case::{Exchange, Expected, ExpectedMessage};
+use super::{diff, json};
 use crate::output::render;
 
-/// Maximum number of lines that show the difference between two bodies.
-const MAX_DIFF_LINES: usize = 60;
+/// The fault of a batch may quote only the start of a rejection.
+const MAX_QUOTED_CHARACTERS: usize = 40;
+/// What our SDKs say if the handler answers several messages with one rejection.
+const REJECTED_BATCH: &str = "the whole batch was rejected";
 
 const VALUES_HINT: &str = "\nhint: that advice is for a host, and tests read no variables or files; add the value to [secrets] or [settings] in the case";
 
@@ -48,13 +49,42 @@ pub(super) fn of_outcome(expected: &Expected, call: &CallReport) -> Option<Strin
     ))
 }
 
-/// Describes a batch that failed although each of its messages succeeds in a separate call. A host
-/// would retry the messages one by one, so all would be handled in the end. The case still fails,
-/// because the handler would have to process each message twice.
-pub(super) fn of_failed_batch(fault: &Fault) -> String {
+/// Describes a batch whose failure no message explains. A host would retry the messages one by one,
+/// so all would be handled in the end. The case still fails, because the handler would have to
+/// process each message twice.
+pub(super) fn of_failed_batch(fault: &Fault, has_only_acks: bool) -> String {
     let call = CallReport::fault(fault.clone());
     let (result, backtrace) = (render::result(&(&call).into()), render::backtrace(&call));
-    format!("each message succeeds alone, but their batch {result}{backtrace}")
+    let alone = if has_only_acks { "each message succeeds" } else { "no message has this error" };
+    format!("{alone} alone, but their batch {result}{backtrace}")
+}
+
+/// Whether a message's separate call shows that it has caused the fault of its batch.
+pub(super) fn explains_fault(expected: &Expected, alone: &CallReport, batch: &Fault) -> bool {
+    match &alone.result {
+        Ok(Outcome::Ack | Outcome::Defer(_)) => false,
+        Ok(Outcome::Reject(rejection)) => {
+            batch.detail.contains(REJECTED_BATCH) || has_text(batch, &rejection.description)
+        }
+        Err(fault) if fault.detail == batch.detail => true,
+        Err(fault) => match fault.backtrace.first() {
+            Some(place) => batch.backtrace.first() == Some(place),
+            None => expected.error_contains.as_ref().is_some_and(|it| batch.detail.contains(it)),
+        },
+    }
+}
+
+/// Whether this is the text of the fault's error. The fault may have shortened or escaped it.
+fn has_text(Fault { detail, .. }: &Fault, text: &str) -> bool {
+    let plain = text.chars().take_while(|it| !it.is_control());
+    let start = String::from_iter(plain.take(MAX_QUOTED_CHARACTERS));
+    if start != text {
+        return !start.is_empty() && detail.contains(&start);
+    }
+    // A short text, such as "no", may be a part of any error.
+    detail == text
+        || detail.ends_with(&format!(": {text}"))
+        || detail.contains(&format!(": {text} ("))
 }
 
 /// Compares the messages in the order in which the handler published them.
@@ -139,28 +169,12 @@ fn quote(value: &HeaderValue) -> String {
 /// A diff of two bodies, or `None` if they are equal. If both are JSON, spaces and the order of
 /// keys don't count, because they differ between libraries.
 fn of_body(expected: &[u8], actual: &[u8]) -> Option<String> {
-    let (expected, actual) = match (normalize_json(expected), normalize_json(actual)) {
+    let (expected, actual) = match (json::normalize(expected), json::normalize(actual)) {
         (Some(expected), Some(actual)) => (expected, actual),
         _ => (escape_lines(expected), escape_lines(actual)),
     };
-    if expected == actual {
-        return None;
-    }
-
-    let diff = TextDiff::from_lines(&expected, &actual);
-    let diff = diff.unified_diff().missing_newline_hint(false).to_string();
-    let mut lines: Vec<_> = diff.lines().map(|line| Escaped(line).to_string()).collect();
-    if lines.len() > MAX_DIFF_LINES {
-        lines.truncate(MAX_DIFF_LINES);
-        lines.push("…".to_owned());
-    }
-    Some(format!("has a different body (- expected, + actual)\n{}", lines.join("\n")))
-}
-
-fn normalize_json(body: &[u8]) -> Option<String> {
-    let mut json: Value = serde_json::from_slice(body).ok()?;
-    json.sort_all_objects();
-    Some(format!("{json:#}\n"))
+    let diff = diff::of_lines(&expected, &actual)?;
+    Some(format!("has a different body (- expected, + actual)\n{diff}"))
 }
 
 /// Turns a body into text for a diff. Escapes invalid UTF-8, carriage returns and backslashes, so

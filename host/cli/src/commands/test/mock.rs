@@ -11,33 +11,55 @@ use pumphouse_contract::ports::{
     StsError,
 };
 use pumphouse_sandbox::HttpMock;
+use tokio::sync::Notify;
 
 use super::case::Exchange;
 use super::difference;
+use super::servers::TestServers;
 
 /// The most problems that are reported for one case. A handler may send wrong requests in a loop
 /// until its deadline.
 const MAX_PROBLEMS: usize = 20;
+/// A case may test how the handler copes without a grant. After more attempts, its client is
+/// probably retrying until the deadline.
+const MAX_DENIED_CONNECTIONS: usize = 2;
 
 /// Answers with the responses of the current case, each of them once.
-#[derive(Debug, Default)]
-pub(super) struct PreparedResponses(Mutex<CurrentCase>);
+#[derive(Debug)]
+pub(super) struct TestNetwork {
+    case: Mutex<CurrentCase>,
+    servers: TestServers,
+    refused_connection: Notify,
+}
 
 #[derive(Debug, Default)]
 struct CurrentCase {
     unused: Vec<Exchange>,
     used: Vec<Exchange>,
     problems: Vec<String>,
+    denied_connections: usize,
 }
 
-impl PreparedResponses {
-    pub(super) fn start_case(&self, exchanges: Vec<Exchange>) {
-        *self.0.lock() = CurrentCase { unused: exchanges, ..CurrentCase::default() };
+impl TestNetwork {
+    pub(super) fn new(servers: TestServers) -> Self {
+        Self { case: Mutex::default(), servers, refused_connection: Notify::new() }
     }
 
-    /// Returns what was wrong with the requests of the case.
-    pub(super) fn finish_case(&self) -> Vec<String> {
-        let CurrentCase { unused, mut problems, .. } = std::mem::take(&mut *self.0.lock());
+    /// Waits until the handler needs a server that the test doesn't have.
+    pub(super) async fn wait_for_missing_server(&self) {
+        self.refused_connection.notified().await;
+    }
+
+    pub(super) fn start_case(&self, exchanges: Vec<Exchange>) {
+        *self.case.lock() = CurrentCase { unused: exchanges, ..CurrentCase::default() };
+    }
+
+    /// Returns what was wrong with the requests of the case. `has_ended` is false after an abort.
+    pub(super) fn finish_case(&self, has_ended: bool) -> Vec<String> {
+        let CurrentCase { unused, mut problems, .. } = std::mem::take(&mut *self.case.lock());
+        if !has_ended {
+            return problems;
+        }
         problems.extend(unused.iter().map(|Exchange { method, url, .. }| {
             format!("the response for {method} {url} was never used")
         }));
@@ -45,9 +67,9 @@ impl PreparedResponses {
     }
 }
 
-impl HttpMock for PreparedResponses {
+impl HttpMock for TestNetwork {
     fn answer(&self, request: &Request<Bytes>) -> Option<Response<Bytes>> {
-        let mut state = self.0.lock();
+        let mut state = self.case.lock();
         let name = format!("{} {}", request.method(), request.uri());
 
         // Concurrent requests arrive in any order. So of the unused responses for this method and
@@ -74,7 +96,22 @@ impl HttpMock for PreparedResponses {
     }
 
     fn report_refusal(&self, explanation: &str) {
-        self.0.lock().add_problem(format!("{explanation} (in pumphouse.toml)"));
+        self.case.lock().add_problem(format!("{explanation} (in pumphouse.toml)"));
+    }
+
+    fn redirect(&self, host: &str, port: u16, is_granted: bool) -> Option<(String, u16)> {
+        if !is_granted {
+            let mut case = self.case.lock();
+            case.denied_connections += 1;
+            if case.denied_connections <= MAX_DENIED_CONNECTIONS {
+                return None;
+            }
+        }
+        let report = |problem| {
+            self.case.lock().add_problem(problem);
+            self.refused_connection.notify_waiters();
+        };
+        self.servers.find(host, port, is_granted).map_err(report).ok()
     }
 }
 

@@ -1,13 +1,17 @@
 //! `pumphouse test`: builds a project, and calls its handler with each of its test cases.
 //!
 //! `case` reads the files, `run` calls the handler, `mock` takes the place of the network, and
-//! `report` shows the results.
+//! `report` shows the results. `servers` and `rows` are for the user's test servers.
 
 mod case;
+mod diff;
 mod difference;
+mod json;
 mod mock;
 mod report;
+mod rows;
 mod run;
+mod servers;
 
 use std::time::Instant;
 
@@ -49,9 +53,9 @@ fn run_cases(arguments: &Test) -> Result<Vec<CaseResult>> {
         for case in cases {
             let handler = runner.load(&case).await?;
             let started = Instant::now();
-            let (problems, call) = runner.call(&handler, &case).await?;
+            let (problems, log) = runner.run(&handler, &case).await;
 
-            let result = CaseResult::new(case, problems, call, started.elapsed());
+            let result = CaseResult::new(case, problems, log, started.elapsed());
             let result = result.with_denials(handler.version().failed_requests());
             print(&result);
             results.push(result);

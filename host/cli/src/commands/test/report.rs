@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use pumphouse_build::CASES_FOLDER;
-use pumphouse_contract::BatchReport;
 use pumphouse_contract::activity::FailedRequest;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
@@ -29,10 +28,9 @@ impl CaseResult {
     pub(super) fn new(
         case: Case,
         problems: Vec<String>,
-        call: BatchReport,
+        log: Vec<String>,
         duration: Duration,
     ) -> Self {
-        let log = call.result.err().map_or(call.output, |fault| fault.last_logs);
         Self { name: case.name, path: case.path, problems, warnings: Vec::new(), log, duration }
     }
 

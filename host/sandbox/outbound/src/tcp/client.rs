@@ -15,6 +15,7 @@ use tokio::sync::Semaphore;
 
 use super::types::{FailureKind, TlsOptions};
 use crate::errors::{explain_reserved, looks_private};
+use crate::mock::HttpMock;
 use crate::tls::{Roots, config_builder};
 
 // Maximum sizes of the PEM texts that a guest passes. The guest's limit on processor time can't
@@ -35,8 +36,7 @@ pub struct TcpClient {
     pub(crate) reserved: Arc<ReservedServers>,
     /// Limits how many sockets the tenant's worker process may be waiting for from the host.
     pub(crate) dials: Arc<Semaphore>,
-    /// False in a handler's tests.
-    pub(crate) has_network: bool,
+    pub(crate) mock: Option<Arc<dyn HttpMock>>,
 }
 
 impl TcpClient {

@@ -19,8 +19,7 @@ use crate::dialer::Socket;
 use crate::log::RequestLog;
 use crate::traffic::Traffic;
 
-const NO_NETWORK: &str = "isn't possible in `pumphouse test`, which has no network; use \
-    `pumphouse dev`, or `pumphouse invoke FILE MESSAGE --config pumphouse.toml`";
+const NO_TEST_SERVER: &str = "has no test server";
 
 /// Asks the host for the sockets of one call.
 pub trait TcpDialer: Send + Sync {
@@ -79,7 +78,12 @@ impl TcpConnections {
         port: u16,
     ) -> Result<Dial, (FailureKind, String)> {
         let client = &self.shared.client;
-        if TcpRule::find(&client.rules, host, port).is_none() {
+        let is_granted = TcpRule::find(&client.rules, host, port).is_some();
+        let address = match &client.mock {
+            Some(mock) => mock.redirect(host, port, is_granted),
+            None => Some((host.to_owned(), port)),
+        };
+        if !is_granted {
             return Err(client.explain(&Refusal::NoRule.into(), host, port));
         }
 
@@ -87,14 +91,12 @@ impl TcpConnections {
         // after a failed call `allows_reuse` must have the instance replaced.
         self.has_connected.store(true, Relaxed);
         self.shared.is_used_by_call.store(true, Relaxed);
-        if !client.has_network {
-            return Err((FailureKind::Denied, NO_NETWORK.to_owned()));
-        }
+        let address = address.ok_or_else(|| (FailureKind::Denied, NO_TEST_SERVER.to_owned()))?;
         let Ok(permit) = client.dials.clone().try_acquire_owned() else {
             return Err(client.explain(&DialError::LimitReached, host, port));
         };
 
-        let socket = dialer.dial(host.to_owned(), port);
+        let socket = dialer.dial(address.0, address.1);
         Ok(Box::pin(async move {
             let _permit = permit;
             socket.await

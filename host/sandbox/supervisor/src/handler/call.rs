@@ -258,7 +258,9 @@ impl Call {
         }
         if !report.has_only_acks() {
             log.warn_if_commit_is_undone();
+            report.diagnosis = log.diagnose(&report, batch.size()).map(Arc::new);
         }
+        log.version().note_writes(&report.usage);
         report.has_write_after_commit = log.has_write_after_commit();
         report.trouble = log.trouble();
         report.usage.bytes_in += batch.iter().map(invocation_size).sum::<u64>();

@@ -54,6 +54,18 @@ impl fmt::Debug for LoadedVersion {
 }
 
 impl LoadedVersion {
+    /// Returns and forgets the recent failures of the handler's background work.
+    #[must_use]
+    pub fn take_background_failures(&self) -> Vec<String> {
+        self.context.log.take_background_failures()
+    }
+
+    /// Whether a call or background work has written to a server since this was last asked.
+    #[must_use]
+    pub fn take_has_written(&self) -> bool {
+        self.context.log.take_has_written()
+    }
+
     pub(super) fn new(
         component: Arc<LazyComponent>,
         spec: &Arc<HandlerSpec>,
@@ -67,9 +79,12 @@ impl LoadedVersion {
             BuildHasherDefault::<DefaultHasher>::new().hash_one(worker_spec.grants.values());
 
         let network = resources.workers.network();
-        let roots = if resources.linked_worker.has_http_mock() {
+        let has_mock = resources.linked_worker.has_http_mock();
+        let roots = if has_mock && spec.grants.tcp.is_empty() {
             Vec::new()
-        } else if spec.grants.tcp.is_empty() || worker_spec.grants.http.allows_https() {
+        } else if spec.grants.tcp.is_empty()
+            || (!has_mock && worker_spec.grants.http.allows_https())
+        {
             network.roots(&worker_spec.grants.http).map_err(ComponentError::host)?
         } else {
             network.roots_for_tcp().map_err(ComponentError::host)?

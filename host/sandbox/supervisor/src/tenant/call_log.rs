@@ -2,6 +2,7 @@
 //! operator's log, within the tenant's rate limit, and to the tenant's buffer, for
 //! `pumphouse logs`. Failed requests are also kept for the handler's status.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
@@ -12,9 +13,11 @@ use pumphouse_contract::concurrency::Trouble;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::{Batch, Effects, Invocation};
-use pumphouse_contract::{CallUsage, Count, Fault, FaultKind, Message, Timestamp, TraceContext};
+use pumphouse_contract::{
+    BatchReport, CallUsage, Count, Diagnosis, Fault, FaultKind, Message, Timestamp, TraceContext,
+};
 use pumphouse_protocol::common::escape;
-use pumphouse_protocol::network::LoggedRequest;
+use pumphouse_protocol::network::{LoggedRequest, ServerFailure};
 use pumphouse_protocol::{LogEntry, LogLevel, MAX_LINE_BYTES};
 use tracing::{Level, Span};
 
@@ -28,6 +31,7 @@ const HTTP_TARGET: &str = "pumphouse_outbound";
 /// Maximum size of each field of a log line, other than its text.
 const MAX_FIELD_BYTES: usize = 1024;
 const MAX_KEPT_ID_BYTES: usize = 256;
+const MAX_REQUESTS_IN_DIAGNOSIS: usize = 8;
 
 // Limits for the warnings about one version's missing grants. They are needed because the handler
 // chooses the names in those warnings.
@@ -46,6 +50,7 @@ pub(crate) struct VersionLog {
     warnings: Mutex<Vec<String>>,
     warned_commit_undone: AtomicBool,
     failed_requests: FailedRequests,
+    has_written: AtomicBool,
 }
 
 impl VersionLog {
@@ -57,7 +62,22 @@ impl VersionLog {
             warnings: Mutex::default(),
             warned_commit_undone: false.into(),
             failed_requests: FailedRequests::default(),
+            has_written: false.into(),
         }
+    }
+
+    pub(crate) fn note_writes(&self, used: &CallUsage) {
+        if used.has_written {
+            self.has_written.store(true, Ordering::Relaxed);
+        }
+    }
+
+    pub(crate) fn take_has_written(&self) -> bool {
+        self.has_written.swap(false, Ordering::Relaxed)
+    }
+
+    pub(crate) fn take_background_failures(&self) -> Vec<String> {
+        self.owner.background_failures.take().into_iter().rev().map(|it| it.detail).collect()
     }
 
     pub(crate) fn failed_requests(&self) -> Vec<FailedRequest> {
@@ -150,6 +170,8 @@ pub(crate) struct CallLog {
     has_write_after_commit: AtomicBool,
     last_server_failure: Mutex<Option<String>>,
     trouble: Mutex<Option<Trouble>>,
+    /// The last ones, oldest first.
+    failed_requests: Mutex<VecDeque<String>>,
 }
 
 impl CallLog {
@@ -172,17 +194,11 @@ impl CallLog {
             LogEntry::MissingGrant(problem) => {
                 let problem = escape(&problem, MAX_WARNING_BYTES);
                 self.version.failed_requests.record(true, problem.clone(), now());
+                self.keep_failed_request(problem.clone());
                 self.warn_once(problem);
             }
             LogEntry::MissingValue(problem) => self.warn_once(escape(&problem, MAX_WARNING_BYTES)),
-            LogEntry::ServerFailed { server, failure } => {
-                if let Some(detail) = failed_requests::describe(&server, failure) {
-                    self.version.failed_requests.record(false, detail.clone(), now());
-                    *self.last_server_failure.lock() = Some(detail);
-                    let mut worst = self.trouble.lock();
-                    *worst = worst.max(Some(failed_requests::as_trouble(failure)));
-                }
-            }
+            LogEntry::ServerFailed { server, failure } => self.note_failure(&server, failure),
             LogEntry::BackgroundFailure(error) => self.version.report_as(Author::Handler, &error),
             LogEntry::Request(request) => self.write_request(request),
             LogEntry::Commit => self.has_commit.store(true, Ordering::Relaxed),
@@ -190,6 +206,33 @@ impl CallLog {
                 self.has_write_after_commit.store(true, Ordering::Relaxed)
             }
         }
+    }
+
+    fn note_failure(&self, server: &str, failure: ServerFailure) {
+        let Some(detail) = failed_requests::describe(server, failure) else { return };
+        if let Some(trouble) = failed_requests::as_trouble(failure) {
+            self.version.failed_requests.record(false, detail.clone(), now());
+            *self.last_server_failure.lock() = Some(detail.clone());
+            let mut worst = self.trouble.lock();
+            *worst = worst.max(Some(trouble));
+        }
+        self.keep_failed_request(detail);
+    }
+
+    fn keep_failed_request(&self, detail: String) {
+        let mut all = self.failed_requests.lock();
+        all.retain(|other| *other != detail);
+        if all.len() == MAX_REQUESTS_IN_DIAGNOSIS {
+            all.pop_front();
+        }
+        all.push_back(detail);
+    }
+
+    pub(crate) fn diagnose(&self, report: &BatchReport, messages: usize) -> Option<Diagnosis> {
+        let stack = report.result.as_ref().err().map_or(&[][..], |fault| &fault.backtrace);
+        // A batch's lines may have the data of other messages, whose erasure would miss this copy.
+        let logs = if messages == 1 { &*report.output } else { &[] };
+        Diagnosis::new(stack, logs, self.failed_requests.lock().make_contiguous())
     }
 
     /// Whether the operator's log includes HTTP requests.
@@ -212,6 +255,7 @@ impl CallLog {
             has_write_after_commit: false.into(),
             last_server_failure: Mutex::default(),
             trouble: Mutex::default(),
+            failed_requests: Mutex::default(),
         }
     }
 
@@ -222,6 +266,7 @@ impl CallLog {
     /// Adds the resources and log lines of an instance's last call to its tenant's usage.
     pub(crate) fn record_last_call(&self, used: &CallUsage) {
         let lines = self.usage();
+        self.version.note_writes(used);
         self.version.owner.record(|usage| usage.record_last_call(used, lines));
         self.version.owner.tenant.meter.add_call(0, used);
     }

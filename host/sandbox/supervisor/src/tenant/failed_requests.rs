@@ -41,6 +41,10 @@ impl FailedRequests {
         });
     }
 
+    pub(super) fn take(&self) -> Vec<FailedRequest> {
+        std::mem::take(&mut *self.0.lock()).into()
+    }
+
     pub(super) fn list(&self, now: Timestamp) -> Vec<FailedRequest> {
         self.0.lock().iter().filter(|it| now.since(it.at) <= KEEP_FOR).cloned().collect()
     }
@@ -58,16 +62,17 @@ pub(super) fn describe(server: &str, failure: ServerFailure) -> Option<String> {
         ServerFailure::Closed => format!("{server} closed the connection without an answer"),
         ServerFailure::Timeout => format!("{server} didn't answer in time"),
         ServerFailure::Status(429) => format!("{server} answered 429{RATE_ADVICE}"),
-        ServerFailure::Status(status @ 500..=599) => format!("{server} answered {status}"),
+        ServerFailure::Status(status @ 400..=599) => format!("{server} answered {status}"),
         ServerFailure::Status(_) => return None,
     })
 }
 
-pub(super) fn as_trouble(failure: ServerFailure) -> Trouble {
-    if matches!(failure, ServerFailure::Status(429)) {
-        Trouble::Throttling
-    } else {
-        Trouble::Failure
+/// `None` if the server is well, and has only refused this request, as with 404.
+pub(super) fn as_trouble(failure: ServerFailure) -> Option<Trouble> {
+    match failure {
+        ServerFailure::Status(429) => Some(Trouble::Throttling),
+        ServerFailure::Status(..500) => None,
+        _ => Some(Trouble::Failure),
     }
 }
 

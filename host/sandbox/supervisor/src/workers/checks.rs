@@ -369,6 +369,7 @@ pub fn check_answer(answer: Answer, messages: usize, elapsed: Duration) -> Batch
         bytes_out: answer.usage.bytes_out.min(MAX_COUNT),
         requests: answer.usage.requests.min(MAX_COUNT),
         sent_bytes: answer.usage.sent_bytes.min(MAX_COUNT),
+        has_written: answer.usage.has_written,
     };
     let hold = answer.hold.map(|hold| hold.clamp(MIN_HOLD, MAX_HOLD));
     let waited = answer.waited.min(elapsed);
@@ -381,6 +382,7 @@ pub fn check_answer(answer: Answer, messages: usize, elapsed: Duration) -> Batch
         was_aborted: false,
         has_write_after_commit: false,
         trouble: None,
+        diagnosis: None,
     }
 }
 

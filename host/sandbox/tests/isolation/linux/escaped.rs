@@ -382,6 +382,7 @@ fn absurd_answer() -> Answer {
             bytes_out: u64::MAX,
             requests: u64::MAX,
             sent_bytes: u64::MAX,
+            has_written: true,
         },
         output: lines(),
         hold: Some(Duration::MAX),

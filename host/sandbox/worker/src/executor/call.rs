@@ -160,6 +160,7 @@ fn report(
         was_aborted: false,
         has_write_after_commit: false,
         trouble: None,
+        diagnosis: None,
     }
 }
 

@@ -224,6 +224,8 @@ impl Guest {
             bytes_out: self.log.written_bytes() + self.bytes_written as u64 + sent,
             requests: self.http.as_ref().map_or(0, |http| http.requests()),
             sent_bytes: sent,
+            has_written: self.http.as_ref().is_some_and(|http| http.has_written())
+                || self.tcp.bytes_sent() > 0,
             ..CallUsage::default()
         }
     }

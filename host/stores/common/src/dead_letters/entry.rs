@@ -19,6 +19,8 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
 
+use super::search::Search;
+
 /// The most ids in the filter of one job. The limit bounds memory: the host keeps a result for each
 /// id, even if no dead letter has that id.
 pub const MAX_IDS_PER_JOB: usize = 100_000;
@@ -313,12 +315,16 @@ pub struct Filter {
     #[serde(default, deserialize_with = "read_text", skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, min_length = 1)]
     pub text: Option<String>,
+    /// Words that must all be in the id, body, headers or error, in any letter case.
+    #[serde(default, deserialize_with = "read_value", skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, value_type = Option<String>, pattern = r"\S", max_length = 256)]
+    pub search: Option<Search>,
     /// The earliest time of rejection.
-    #[serde(default, deserialize_with = "read_time", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "read_value", skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub since: Option<Timestamp>,
     /// The latest time of rejection.
-    #[serde(default, deserialize_with = "read_time", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "read_value", skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub until: Option<Timestamp>,
     /// Only those whose last redrive had the result `duplicate`.
@@ -353,8 +359,8 @@ fn read_text<'a, D: Deserializer<'a>>(from: D) -> Result<Option<String>, D::Erro
     text.map(Some).ok_or_else(|| D::Error::custom(EMPTY_CONDITION))
 }
 
-fn read_time<'a, D: Deserializer<'a>>(from: D) -> Result<Option<Timestamp>, D::Error> {
-    Timestamp::deserialize(from).map(Some)
+fn read_value<'a, D: Deserializer<'a>, T: Deserialize<'a>>(from: D) -> Result<Option<T>, D::Error> {
+    T::deserialize(from).map(Some)
 }
 
 /// A tenant, with the destinations that only its subscriptions use.
@@ -393,7 +399,17 @@ impl Filter {
         *self == Self { missing: self.missing, ..Self::default() }
     }
 
-    /// Whether it selects this dead letter.
+    /// Whether `search` finds this dead letter. True without a search.
+    #[must_use]
+    pub fn finds(&self, entry: &Entry, message: Option<&Message>) -> bool {
+        let Some(search) = &self.search else { return true };
+        let Entry { id, message_id, error, first_error, redrive_error, ordering_key, .. } = entry;
+        let others = [first_error, redrive_error, ordering_key].into_iter().flatten();
+        let texts = Vec::from_iter(others.chain([error]).map(String::as_str));
+        search.finds([id, message_id], &texts, message)
+    }
+
+    /// Whether it selects this dead letter, apart from `search`, which needs the message.
     #[must_use]
     pub fn matches(&self, entry: &Entry) -> bool {
         let Self {
@@ -403,6 +419,7 @@ impl Filter {
             handler,
             reason,
             text,
+            search: _,
             since,
             until,
             duplicates,

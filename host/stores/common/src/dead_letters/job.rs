@@ -126,6 +126,17 @@ pub struct Redrive {
     /// Calls the handler even if that repeats a committed transaction (T-7), or if an earlier
     /// redrive found the message to be a duplicate.
     pub force: bool,
+    /// For a tenant's redrive, its subscriptions that the operator has paused. A redrive ignores
+    /// pauses, so the tenant could otherwise run a handler that the operator has stopped.
+    pub forbidden: Vec<String>,
+}
+
+impl Redrive {
+    /// The error for a subscription in `forbidden`.
+    #[must_use]
+    pub fn explain_forbidden(subscription: &str) -> String {
+        format!("the operator has paused {subscription}, so only the operator can redrive to it")
+    }
 }
 
 /// How a redriven message reaches its handler (D-1).

@@ -11,6 +11,7 @@
 mod entry;
 mod group;
 mod job;
+mod search;
 mod shared_jobs;
 mod storage;
 
@@ -22,13 +23,15 @@ pub use group::{Group, MAX_GROUPS, cause_in, common_cause};
 pub use job::{
     DeadLetterReport, JobRequest, JobStatus, Operation, OperationKind, Redrive, Via, tenant_of_job,
 };
+use pumphouse_contract::Message;
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::store::{KeyLock, StoreResult};
+pub use search::Search;
 use serde::{Deserialize, Serialize};
 pub use shared_jobs::{JobSignals, Jobs, SavedJob};
 pub use storage::{
-    EntryCount, MAX_RECORDED_BYTES, Query, StoredLetter, is_job_share, job_share, room_in_share,
-    stored_size, tenant_of_job_share,
+    BODY_START_BYTES, EntryCount, MAX_PAGE_BYTES, MAX_PAGE_MESSAGES, MAX_RECORDED_BYTES, Query,
+    StoredLetter, is_job_share, job_share, room_in_share, stored_size, tenant_of_job_share,
 };
 use utoipa::ToSchema;
 
@@ -96,6 +99,17 @@ pub trait Index: Send + Sync {
         after: Option<String>,
         limit: usize,
     ) -> StoreResult<'_, Vec<Entry>>;
+
+    /// Like [`list`](Self::list), with the messages that the index has. A page ends after
+    /// [`MAX_PAGE_MESSAGES`], or with the message that reaches [`MAX_PAGE_BYTES`].
+    fn list_with_messages(
+        &self,
+        query: Query,
+        after: Option<String>,
+    ) -> StoreResult<'_, Vec<(Entry, Option<Message>)>>;
+
+    /// Returns the first [`BODY_START_BYTES`] of each body that the index has, by id.
+    fn body_starts(&self, ids: Vec<String>) -> StoreResult<'_, BTreeMap<String, Vec<u8>>>;
 
     /// Groups the entries that match. Returns at most [`MAX_GROUPS`], the largest first.
     fn groups(&self, query: Query) -> StoreResult<'_, Vec<Group>>;
@@ -214,6 +228,10 @@ pub struct Summary {
     /// The destinations that may have matching dead letters. Shows whether the host knows all of
     /// them.
     pub destinations: Vec<DestinationCount>,
+    /// Whether the tenant also uses a destination that it shares with others. Only the operator
+    /// sees the dead letters there.
+    #[serde(default)]
+    pub has_hidden: bool,
 }
 
 /// The number of messages in a destination. If the two numbers differ, scan the destination.
@@ -241,7 +259,7 @@ impl DestinationCount {
 }
 
 /// A part of a list of dead letters.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct Page {
     /// Oldest first.
     pub entries: Vec<Entry>,
@@ -251,4 +269,7 @@ pub struct Page {
     /// has no room for the message, or its sender may have forged the subscription or handler that
     /// the filter selects. The page omits those whose owner is in doubt.
     pub withheld: BTreeMap<String, String>,
+    /// The start of each body as text, by id. Invalid UTF-8 is replaced.
+    #[serde(default)]
+    pub body_starts: BTreeMap<String, String>,
 }

@@ -16,6 +16,14 @@ use super::{DeadLetter, Entry, EntryState, Filter};
 /// messages that jobs add don't count towards it.
 pub const MAX_RECORDED_BYTES: i64 = 1 << 30;
 
+/// How much of each body a list shows.
+pub const BODY_START_BYTES: usize = 120;
+
+/// The most entries that a search reads at a time.
+pub const MAX_PAGE_MESSAGES: usize = 2_000;
+/// The [`stored_size`] at which a search's page ends.
+pub const MAX_PAGE_BYTES: i64 = 8 << 20;
+
 /// The space that a message needs in addition to its fields: its entry, padding, and a partly used
 /// page of the database.
 const OVERHEAD_BYTES: usize = 3 << 10;
@@ -29,7 +37,7 @@ const JOB_SHARE_PREFIX: &str = "/jobs";
 /// job didn't find them in their destinations.
 #[derive(Debug, Clone)]
 pub struct Query {
-    /// The conditions.
+    /// The conditions. The index ignores `search`.
     pub filter: Filter,
     /// The destinations in the configuration. The dead letters of any other destination count as
     /// missing, so that an operator can still export or erase the index's copies.

@@ -22,6 +22,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use pumphouse_contract::Message;
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::store::{KeyLock, StoreResult};
 use pumphouse_store::dead_letters::{
@@ -187,6 +188,20 @@ impl Index for PostgresIndex {
         limit: usize,
     ) -> StoreResult<'_, Vec<Entry>> {
         Box::pin(async move { query::list(self.caught_up().await, &query, after, limit).await })
+    }
+
+    fn list_with_messages(
+        &self,
+        query: Query,
+        after: Option<String>,
+    ) -> StoreResult<'_, Vec<(Entry, Option<Message>)>> {
+        Box::pin(
+            async move { query::list_with_messages(self.caught_up().await, &query, after).await },
+        )
+    }
+
+    fn body_starts(&self, ids: Vec<String>) -> StoreResult<'_, BTreeMap<String, Vec<u8>>> {
+        Box::pin(async move { query::body_starts(self.caught_up().await, &ids).await })
     }
 
     fn groups(&self, query: Query) -> StoreResult<'_, Vec<Group>> {

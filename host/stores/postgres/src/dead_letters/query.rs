@@ -8,9 +8,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use pumphouse_contract::Message;
 use pumphouse_store::dead_letters::{
-    DeadLetter, Entry, EntryCount, EntryState, Filter, Group, MAX_GROUPS, Query, Stored, cause_in,
-    common_cause, is_job_share,
+    BODY_START_BYTES, DeadLetter, Entry, EntryCount, EntryState, Filter, Group, MAX_GROUPS,
+    MAX_PAGE_BYTES, MAX_PAGE_MESSAGES, Query, Stored, cause_in, common_cause, is_job_share,
 };
 use pumphouse_store::envelope;
 
@@ -112,7 +113,8 @@ pub(super) async fn page(
     after: Option<String>,
     limit: usize,
 ) -> Result<Vec<Entry>> {
-    let statement = select_page("state != 2 AND ($1 IS NULL OR destination = $1)", "$2", limit);
+    let condition = "state != 2 AND ($1 IS NULL OR destination = $1)";
+    let statement = select_page(ENTRY_COLUMNS, condition, "$2", limit);
     let after = as_bytes(&after);
     let rows = database.query(&statement, &[&destination, &after]).await?;
     rows.iter().map(read_entry).collect()
@@ -124,9 +126,43 @@ pub(super) async fn list(
     after: Option<String>,
     limit: usize,
 ) -> Result<Vec<Entry>> {
-    let statement = select_page(MATCHES, "$14", limit);
+    let statement = select_page(ENTRY_COLUMNS, MATCHES, "$14", limit);
     let rows = run(database, &statement, query, &[&as_bytes(&after)]).await?;
     rows.iter().map(read_entry).collect()
+}
+
+pub(super) async fn list_with_messages(
+    database: &Database,
+    query: &Query,
+    after: Option<String>,
+) -> Result<Vec<(Entry, Option<Message>)>> {
+    let columns = format!("{ENTRY_COLUMNS}, sequence, size, envelope, body");
+    let page = select_page(&columns, MATCHES, "$14", MAX_PAGE_MESSAGES);
+    let statement = format!(
+        "SELECT * FROM (
+            SELECT *, sum(size) OVER (ORDER BY rejected_at, sequence) - coalesce(size, 0) AS before
+            FROM ({page}) AS page
+        ) AS page WHERE coalesce(before, 0) < {MAX_PAGE_BYTES} ORDER BY rejected_at, sequence"
+    );
+    let rows = run(database, &statement, query, &[&as_bytes(&after)]).await?;
+    let read = |row: &Row<'_>| {
+        let (entry, size) = (read_entry(row)?, row.get::<Option<i64>>("size")?);
+        let message = size.map(|_| read_message(database, row, &entry)).transpose()?;
+        Ok((entry, message))
+    };
+    rows.iter().map(read).collect()
+}
+
+pub(super) async fn body_starts(
+    database: &Database,
+    ids: &[String],
+) -> Result<BTreeMap<String, Vec<u8>>> {
+    let statement = format!(
+        "SELECT id, substring(body FOR {BODY_START_BYTES}) AS start FROM pumphouse.dead_letters
+        WHERE id = ANY ($1) AND size IS NOT NULL"
+    );
+    let rows = database.query(&statement, &[&all_as_bytes(ids)]).await?;
+    rows.iter().map(|row| Ok((read_text(row, "id")?, row.get("start")?))).collect()
 }
 
 /// The largest groups of matching entries. The causes in a group may differ in numbers and ids. So
@@ -180,10 +216,10 @@ pub(super) async fn counts(
 
 /// Builds the statement for one page of entries, oldest first. `after` is the placeholder, such as
 /// `$2`, for the id of the previous page's last entry.
-fn select_page(condition: &str, after: &str, limit: usize) -> String {
+fn select_page(columns: &str, condition: &str, after: &str, limit: usize) -> String {
     let previous = format!("FROM pumphouse.dead_letters WHERE id = {after}");
     format!(
-        "SELECT {ENTRY_COLUMNS} FROM pumphouse.dead_letters
+        "SELECT {columns} FROM pumphouse.dead_letters
         WHERE {condition} AND (rejected_at, sequence) > (
             coalesce((SELECT rejected_at {previous}), -1), coalesce((SELECT sequence {previous}), 0)
         )
@@ -206,6 +242,7 @@ async fn run<'a>(
         handler,
         reason,
         text,
+        search: _,
         since,
         until,
         duplicates,
@@ -253,11 +290,16 @@ fn read_entry(row: &Row<'_>) -> Result<Entry> {
     })
 }
 
-fn read_letter(database: &Database, row: &Row<'_>) -> Result<DeadLetter> {
-    let entry = read_entry(row)?;
+fn read_message(database: &Database, row: &Row<'_>, entry: &Entry) -> Result<Message> {
     let mut message = envelope::decode(row.get("envelope")?, row.get("body")?)
         .ok_or_else(|| database.failure(format!("dead letter {} is damaged", entry.id)))?;
     message.ordering_key = message.ordering_key.or_else(|| entry.ordering_key.clone());
+    Ok(message)
+}
+
+fn read_letter(database: &Database, row: &Row<'_>) -> Result<DeadLetter> {
+    let entry = read_entry(row)?;
+    let message = read_message(database, row, &entry)?;
     // `is_own` means that the rejecting host recorded the message, so its metadata can't be forged.
     // The column `share` shows that. It names the quota that the message counts towards, and the
     // messages that jobs read from a destination have separate quotas.

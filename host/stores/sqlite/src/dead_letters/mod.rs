@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use pumphouse_contract::Message;
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::store::{KeyLock, StoreResult};
 use pumphouse_disk::Schema;
@@ -184,8 +185,11 @@ impl SqliteIndex {
         }
 
         let path = self.path.clone();
-        let read =
-            move || query(&Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?);
+        let read = move || {
+            let mut sql = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
+            let transaction = sql.transaction()?;
+            query(&transaction)
+        };
         Box::pin(async {
             // An empty request on the index's thread creates the file if necessary, and waits until
             // the earlier rejections are recorded.
@@ -283,6 +287,18 @@ impl Index for SqliteIndex {
         limit: usize,
     ) -> StoreResult<'_, Vec<Entry>> {
         self.read(move |sql| query::list(sql, &query, after, limit))
+    }
+
+    fn list_with_messages(
+        &self,
+        query: Query,
+        after: Option<String>,
+    ) -> StoreResult<'_, Vec<(Entry, Option<Message>)>> {
+        self.read(move |sql| query::list_with_messages(sql, &query, after))
+    }
+
+    fn body_starts(&self, ids: Vec<String>) -> StoreResult<'_, BTreeMap<String, Vec<u8>>> {
+        self.read(move |sql| query::body_starts(sql, &ids))
     }
 
     fn groups(&self, query: Query) -> StoreResult<'_, Vec<Group>> {
@@ -504,7 +520,7 @@ pub(crate) fn open_file(path: &Path) -> Result<Connection> {
 
 #[cfg(test)]
 mod tests {
-    use pumphouse_contract::{Message, Timestamp};
+    use pumphouse_contract::Timestamp;
 
     use super::*;
 

@@ -6,14 +6,16 @@
 
 use std::collections::BTreeMap;
 
+use pumphouse_contract::Message;
 use pumphouse_store::dead_letters::{
-    Entry, EntryCount, EntryState, Filter, Group, MAX_GROUPS, Owner, Query, cause_in, common_cause,
+    BODY_START_BYTES, Entry, EntryCount, EntryState, Filter, Group, MAX_GROUPS, MAX_PAGE_BYTES,
+    MAX_PAGE_MESSAGES, Owner, Query, cause_in, common_cause, stored_size,
 };
 use rusqlite::types::Value;
 use rusqlite::{Connection, Result, Row, params_from_iter};
 use serde_json::json;
 
-use super::rows::{read_entry, read_position};
+use super::rows::{read_entry, read_position, select_message};
 use crate::time::{from_sql, to_sql};
 
 // Conditions for `select`. Each has one parameter, which is a JSON list. For the first two, it
@@ -111,6 +113,31 @@ pub(super) fn list(
     read_page(sql, &matches, values, after, limit)
 }
 
+pub(super) fn list_with_messages(
+    sql: &Connection,
+    query: &Query,
+    after: Option<String>,
+) -> Result<Vec<(Entry, Option<Message>)>> {
+    let (mut page, mut bytes) = (Vec::new(), 0);
+    for entry in list(sql, query, after, MAX_PAGE_MESSAGES)? {
+        let message = select_message(sql, &entry)?;
+        bytes += message.as_ref().map_or(0, stored_size);
+        page.push((entry, message));
+        if bytes >= MAX_PAGE_BYTES {
+            break;
+        }
+    }
+    Ok(page)
+}
+
+pub(super) fn body_starts(sql: &Connection, ids: &[String]) -> Result<BTreeMap<String, Vec<u8>>> {
+    let statement = format!(
+        "SELECT entries.id, coalesce(substr(body, 1, {BODY_START_BYTES}), x'') FROM json_each(?) AS wanted
+        CROSS JOIN entries ON entries.id = wanted.value JOIN messages USING (sequence)"
+    );
+    sql.prepare(&statement)?.query_map([json!(ids).to_string()], |row| row.try_into())?.collect()
+}
+
 /// Reads the entries after the one with the id `after`, oldest first. `matches` has the clauses
 /// `FROM` and `WHERE`, and `values` are their parameters.
 fn read_page(
@@ -152,6 +179,7 @@ fn select(Query { filter, configured }: &Query, index: Option<&str>) -> (String,
         handler,
         reason,
         text,
+        search: _,
         since,
         until,
         duplicates,

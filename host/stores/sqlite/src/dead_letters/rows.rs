@@ -20,6 +20,10 @@ const SELECT_RECENT_ENTRY: &str = "
     SELECT * FROM entries
     WHERE id = ? AND seen_at > unixepoch() - 3600 AND sequence IN (SELECT sequence FROM messages)";
 
+const SELECT_MESSAGE: &str = "
+    SELECT copy_id, headers, content_type, published_at, body, long_key FROM messages
+    WHERE sequence = (SELECT sequence FROM entries WHERE id = ?)";
+
 const SELECT_HAS_MESSAGE: &str =
     "SELECT sequence IN (SELECT sequence FROM messages) FROM entries WHERE id = ?";
 
@@ -167,18 +171,28 @@ pub(crate) fn read_entry(row: &Row<'_>) -> Result<Entry> {
     })
 }
 
-pub(crate) fn read_letter(row: &Row<'_>) -> Result<DeadLetter> {
-    let entry = read_entry(row)?;
+pub(super) fn select_message(sql: &Connection, entry: &Entry) -> Result<Option<Message>> {
+    let mut select = sql.prepare_cached(SELECT_MESSAGE)?;
+    select.query_row([&entry.id], |row| read_message(row, entry)).optional()
+}
+
+fn read_message(row: &Row<'_>, entry: &Entry) -> Result<Message> {
     let headers = serde_json::from_str(&row.get::<_, String>("headers")?)
         .map_err(|error| Error::FromSqlConversionFailure(0, Type::Text, error.into()))?;
-    let message = Message {
+    let long_key: Option<String> = row.get("long_key")?;
+    Ok(Message {
         id: row.get("copy_id")?,
         headers,
         content_type: row.get("content_type")?,
-        ordering_key: row.get::<_, Option<String>>("long_key")?.or(row.get("ordering_key")?),
+        ordering_key: long_key.or_else(|| entry.ordering_key.clone()),
         published_at: row.get::<_, Option<i64>>("published_at")?.map(from_sql),
         body: row.get::<_, Vec<u8>>("body")?.into(),
-    };
+    })
+}
+
+pub(crate) fn read_letter(row: &Row<'_>) -> Result<DeadLetter> {
+    let entry = read_entry(row)?;
+    let message = read_message(row, &entry)?;
     // `is_own` means that the rejecting host recorded the message, so its metadata can't be forged.
     // The column `tenant` shows that. It names the quota that the message counts towards, and the
     // messages that were read back from a dead-letter queue have separate quotas (`is_job_share`).

@@ -2,4 +2,5 @@
 
 pub(crate) mod jobs;
 pub(crate) mod redrive;
+pub(crate) mod search;
 pub(crate) mod store_queues;

@@ -3,6 +3,7 @@
 
 use std::fs::{self, File};
 use std::io::Write;
+use std::net::TcpListener;
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -15,6 +16,7 @@ use rustix::process::{Pid, kill_process};
 pumphouse_e2e::tests! {
     saving_replaces_the_handler_and_sends_the_last_message_again: c,
     messages_come_from_lines_files_and_http_and_never_reach_a_running_host: c,
+    a_write_is_repeated_neither_by_a_retry_nor_by_saving: c,
     the_web_ui_stays_signed_in_after_a_build: c,
     dev_and_invoke_compile_a_component_once: c,
     a_handler_publishes_without_a_grant_and_gets_hints: c,
@@ -45,6 +47,16 @@ ph_outcome handle(const ph_message *message) {
     else error = ph_publish("next", (ph_outgoing_message){.body = ph_text_of("parcel")});
     if (error != NULL) return ph_reject(PH_NONE, error);
     return message->body_len == strlen("later") ? ph_defer() : ph_ack();
+}
+"#;
+
+const POSTING_HANDLER: &str = r#"
+#include "pumphouse.h"
+
+ph_outcome handle(const ph_message *message) {
+    (void)message;
+    ph_fetch((ph_request){.method = "POST", .url = "URL"});
+    return ph_defer();
 }
 "#;
 
@@ -123,6 +135,27 @@ fn messages_come_from_lines_files_and_http_and_never_reach_a_running_host() {
     assert_eq!((env.peek("orders").len(), env.peek("dead").len()), (0, 0));
     assert!(!env.path("orders/orders.wasm").exists());
     assert_eq!(host.stop(), 0);
+}
+
+fn a_write_is_repeated_neither_by_a_retry_nor_by_saving() {
+    let (env, server) = (project(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let url = format!("http://{}", server.local_addr().unwrap());
+    let grant = format!("grants.http = [{{ host = '{url}', methods = ['POST'], private = true }}]");
+    let config = CONFIG.replace("grants.secrets", &format!("{grant}\ngrants.secrets"));
+    save(&env, "pumphouse.toml", &env.text(&config));
+    let handler = POSTING_HANDLER.replace("URL", &url);
+    save(&env, "handler.c", &handler);
+
+    let mut dev = Dev::start(&env);
+    dev.type_line("a");
+    drop(server.accept().unwrap());
+    let count = |text: &str| dev.output().matches(text).count();
+    for round in 1..=3 {
+        wait_until(TIMEOUT, "the note", || count("isn't repeated; !1 sends it again") == round);
+        save(&env, "handler.c", &format!("{handler}// {round}"));
+    }
+    server.set_nonblocking(true).unwrap();
+    assert!(server.accept().is_err() && count("#1 a") == 1 && count("#2") == 0);
 }
 
 fn the_web_ui_stays_signed_in_after_a_build() {

@@ -29,6 +29,15 @@ pumphouse_e2e::tests! {
 const SCHEMA: &str =
     "CREATE TABLE notes (id serial, note text UNIQUE DEFERRABLE INITIALLY DEFERRED)";
 
+const EXPECTED_ROWS: &str = r#"
+[database]
+prepare = "INSERT INTO notes (note) VALUES ('x;'); INSERT INTO notes (note) VALUES (NULL);"
+
+[[database.expect]]
+query = "SELECT note, 2.50 AS price FROM notes"
+rows = [{ note = "LAST", price = "2.5" }, { note = "x;", price = "2.50" }, { price = "2.5" }]
+"#;
+
 fn local_commands_commit_only_if_asked_and_fail_as_a_commit_would() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let postgres = runtime.block_on(Postgres::start()).unwrap();
@@ -65,17 +74,20 @@ fn local_commands_commit_only_if_asked_and_fail_as_a_commit_would() {
     // Write two test cases that insert the same note. If `test` committed the first, the second
     // would violate the unique constraint.
     fs::create_dir(env.path("test-cases")).unwrap();
-    for name in ["test-cases/a.toml", "test-cases/b.toml"] {
-        fs::write(
-            env.path(name),
-            format!("message.body = {:?}\nexpect.outcome = 'ack'", insert.to_string()),
-        )
-        .unwrap();
-    }
+    let write_case = |name: &str, last_note: &str| {
+        let (body, rows) = (insert.to_string(), EXPECTED_ROWS.replace("LAST", last_note));
+        let case = format!("message.body = {body:?}\nexpect.outcome = 'ack'\n{rows}");
+        fs::write(env.path(&format!("test-cases/{name}.toml")), case).unwrap();
+    };
+    write_case("a", "a");
+    write_case("b", "a");
     let component = guest("conformance");
     let test = ["test", "--component", component.to_str().unwrap(), "--database", "env:URL"];
     let _ = run(&mut env.pumphouse(&test), "").ok();
     assert_eq!(rows(), 0);
+    write_case("b", "b");
+    let wrong = run(&mut env.pumphouse(&test), "").stdout;
+    assert!(wrong.contains("-{ note = \"b\"") && wrong.contains("+{ note = \"a\""), "{wrong}");
 
     // `test` needs `--database`. The error must not advise adding `grants.database`, because the
     // configuration already has it.

@@ -411,6 +411,8 @@ fn a_tenant_cannot_lift_the_operators_pause() {
     let tenant = |command| as_tenant(&env, &token, &[command, "work"]);
     let is_paused = |host: &Host| host.status_of("subscriptions", "work")["condition"] == "paused";
 
+    let _ = env.publish("work", &json!({ "do": "reject" }));
+    host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], 1);
     let _ = tenant("pause").ok();
     let _ = env.command("pause", &["work"]).ok();
     assert_eq!(host.stop(), 0);
@@ -424,7 +426,7 @@ fn a_tenant_cannot_lift_the_operators_pause() {
     }
     assert!(is_paused(&host));
     let redrive = as_tenant(&env, &token, &["dead-letters", "redrive", "--all"]);
-    assert!(redrive.code == 1 && redrive.stderr.contains("only the operator"), "{redrive:#?}");
+    assert!(redrive.code == 1 && redrive.stdout.contains("only the operator can"), "{redrive:#?}");
 
     let _ = env.command("resume", &["work"]).ok();
     let _ = tenant("pause").ok();

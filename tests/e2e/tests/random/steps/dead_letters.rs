@@ -22,7 +22,7 @@ use crate::run::Run;
 pub(super) fn redrive(run: &Run<'_>, random: &mut StdRng) {
     let mut arguments = match random.random_bool(0.5) {
         true => vec!["--all", "--to", "orders"],
-        false => vec!["--text", TEMPORARY],
+        false => vec!["--text", TEMPORARY, "--search", TEMPORARY],
     };
     if random.random_bool(0.3) {
         arguments.extend(["--via", "source"]);
@@ -53,7 +53,8 @@ pub(super) fn discard(run: &Run<'_>, random: &mut StdRng) {
     let machine = run.any_machine(random);
     let file = machine.env.path("saved.json");
     let began = Timestamp::now();
-    run_job(machine, &["discard", "--text", PERMANENT, "--save", "saved.json"]);
+    let search = if random.random_bool(0.5) { &["--search", PERMANENT][..] } else { &[] };
+    run_job(machine, &[&["discard", "--text", PERMANENT, "--save", "saved.json"], search].concat());
     run.journal.lock().discards.push(Period::since(began));
 
     // Without a host, the command may fail before it creates the file.

@@ -29,6 +29,7 @@ pub(super) fn time(messages: usize) -> Result<Stopwatch> {
     watch.command("logs --handler acme/work");
     watch.command("dead-letters");
     watch.command("dead-letters --text nothing-has-this");
+    watch.command("dead-letters --search nothing-has-this");
     watch.command("dead-letters --scan");
     watch.command("dead-letters jobs");
     watch.command("dead-letters list");
