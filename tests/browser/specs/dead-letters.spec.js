@@ -75,6 +75,13 @@ test("the handler gets a corrected body", async ({ page, startHost }) => {
   await button(page, "Correct").click();
   const body = page.getByRole("textbox", { name: "Corrected body" });
   await expect(body).toHaveValue('{"amount":120}');
+  await body.fill('{"amount":120,"curency":"€"}');
+  await button(page, "Preview").click();
+  await button(page, "Redrive 1 dead letter").click();
+  await expectResult(page, "Ended with problems: 1 failed");
+
+  await button(page, "Correct").click();
+  await expect(body).toHaveValue('{"amount":120,"curency":"€"}');
   await body.fill('{"amount":120,"currency":"€"}');
   await expectAccessible(page, "correct");
 
@@ -84,6 +91,56 @@ test("the handler gets a corrected body", async ({ page, startHost }) => {
   await expect(page.getByText("The host doesn't know this dead letter")).toBeVisible();
   await expect.poll(() => host.log()).toContain("charged 120 €");
   expect(await host.countDeadLetters()).toBe(1);
+});
+
+test("a search finds one order, and the way back leads to its page", async ({ page, startHost }) => {
+  const host = await startHost(service("acme/orders", "conformance"));
+  for (let order = 1; order <= 51; order++) {
+    const fail = { do: "log", text: "charging", then: { do: "trap", text: "no card" } };
+    await host.publish("orders", { body: { order: `A-${order}`, ...fail } });
+  }
+  await host.waitForDeadLetters(51);
+  await signIn(page, host);
+  await link(page, "Show dead letters").click();
+
+  await button(page, "Next").click();
+  await expect(rows(page, "Dead letters")).toHaveCount(1);
+  await rows(page, "Dead letters").getByRole("link").click();
+  await expect(region(page, "Last log lines")).toContainText("charging");
+  await expect(region(page, "Stack trace")).toBeVisible();
+  await page.goBack();
+  await expect(page.getByText("51–51 of 51")).toBeVisible();
+
+  await page.getByRole("searchbox").fill("a-5");
+  await expect(rows(page, "Dead letters")).toHaveText([/"order":"A-5"/]);
+});
+
+test("the dead letters of a renamed subscription go to the chosen one", async ({ page, startHost }) => {
+  const host = await startHost(service("acme/orders", "conformance"), { isDurable: true });
+  await host.publish("orders", { body: { do: "reject-until-redriven" } });
+  await host.waitForDeadLetters(1);
+  await host.restartWith((text) => text.replace("subscriptions.orders", "subscriptions.sales"));
+
+  await signIn(page, host);
+  await goTo(page, "Dead letters");
+  await button(page, "Redrive all").click();
+  await page.getByRole("dialog").getByRole("combobox").selectOption("sales");
+  await button(page, "Preview").click();
+  await button(page, "Redrive 1 dead letter").click();
+  await expectResult(page, "Done: 1 handled");
+});
+
+test("a tenant learns that the dead letters in a shared queue are hidden", async ({ page, startHost }) => {
+  const config = service("acme/orders", "conformance") + service("globex/mail", "conformance");
+  const host = await startHost(config.replaceAll(/\w+-dead-letter/g, "dead"));
+  await host.publish("orders", { body: { do: "reject" } });
+  await host.waitForDeadLetters(1);
+
+  await signIn(page, host, await host.createToken("acme/laptop", "read"));
+  await expect(heading(page)).not.toHaveText(/all right|Checking/);
+  await goTo(page, "Dead letters");
+  await expect(page.getByText("Some dead letters are hidden.")).toBeVisible();
+  await expect(region(page, "Groups")).toContainText("No dead letters that you can see");
 });
 
 test("a saved file equals the command's export", async ({ page, startHost }) => {

@@ -130,3 +130,21 @@ test("an open dialog can't undo a colleague's deployment", async ({ page, startH
   await expect(rows(page, "Versions").nth(1)).toContainText(`${two} not promoted`);
   await expect(actions(page)).toHaveText([`Activate ${two}`, `Roll back to ${one}`]);
 });
+
+test("the history has a setting between the versions around it", async ({ page, startHost }) => {
+  const host = await startHost(service("acme/billing"));
+  await host.deploy("acme/billing", "version_one");
+  await host.deploy("acme/billing", "bench");
+  await host.request("PUT", "/v1/handlers/acme/billing/settings/COLOR", { value: "blue" });
+  await host.run(["rollback", "--handler", "acme/billing"]);
+
+  await signIn(page, host);
+  await expect(page.getByRole("list", { name: "Deployments" })).not.toContainText("deployed");
+  await page.goto(`${host.url}/#/handlers/acme/billing`);
+  await expect(rows(page, "Versions")).toHaveText([
+    /rollback.*restored COLOR/s,
+    /setting COLOR set/,
+    /deploy/,
+    /deploy/,
+  ]);
+});

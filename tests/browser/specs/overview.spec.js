@@ -66,7 +66,7 @@ test("the page reports a lost connection, and recovers", async ({ page, startHos
   await expectAccessible(page, "connection-lost");
 
   await button(page, "Pause shipping").click();
-  await expect(page.getByRole("dialog", { name: "Can't pause shipping" })).toBeVisible();
+  await expect(page.getByRole("dialog", { name: "Not confirmed: shipping may still pause" })).toBeVisible();
   await expectAccessible(page, "pause-failed");
   await button(page, "Close").click();
 

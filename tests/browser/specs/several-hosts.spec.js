@@ -16,28 +16,40 @@ import {
   signIn,
   WRITES_SCREENSHOTS,
 } from "../support/page.js";
+import { startProxy } from "../support/proxy.js";
 import { addHistory, breakShop, SHOP, startTraffic } from "../support/shop.js";
 import { expect, test } from "../support/test.js";
 
-test("one overview shows and controls all hosts", async ({ page, store, startHost }) => {
+test.use({ ignoreHTTPSErrors: true });
+
+test("one overview behind a proxy shows and controls all hosts", async ({ page, store, startHost, origins }) => {
   const config = service("acme/shipping", "conformance");
   const first = await startHost(config, { store });
   const second = await startHost(config, { store });
   await first.publish("shipping", { body: "a parcel" }, 3);
   await second.publish("shipping", { body: "a parcel" }, 4);
 
-  await signIn(page, first);
+  const proxy = await startProxy(first, "/queues");
+  origins.add(proxy.origin);
+  const address = (await first.run(["ui"], { PUMPHOUSE_URL: first.url })).trim();
+  await page.goto(address.replace(first.url, `${proxy.origin}/queues`));
   await expect(rows(page, "Hosts")).toHaveText([/running/, /running/]);
   await expect(region(page, "Last hour")).toContainText("2 hosts");
   await expect(rows(page, "Subscriptions").getByRole("cell", { name: /^7$/ })).toBeVisible();
 
+  const confirmed = page.waitForResponse(/\/pause$/);
   await button(page, "Pause shipping").click();
+  await confirmed;
   const condition = async () => (await second.request("GET", "/status?local=true")).subscriptions[0].condition;
   await waitFor("the other host is paused", condition, "paused");
 
   await second.kill();
   await expect(region(page, "Needs attention")).toContainText("has been silent");
   await expectAccessible(page, "silent-host");
+
+  await button(region(page, "Subscriptions"), "Resume shipping").click();
+  await expect(page.getByRole("dialog")).toContainText("Not confirmed by all hosts");
+  proxy.stop();
 });
 
 test("the views in the documentation", async ({ page, store, startHost }) => {

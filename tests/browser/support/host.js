@@ -136,6 +136,20 @@ export class Host {
     if (this.#process?.kill("SIGKILL")) await once(this.#process, "exit");
   }
 
+  /** Stops the process without closing its connections, until the returned function is called. */
+  freeze() {
+    this.#process.kill("SIGSTOP");
+    return () => this.#process.kill("SIGCONT");
+  }
+
+  /** Changes the text of the configuration, and starts the host again. */
+  async restartWith(change) {
+    await this.kill();
+    const file = this.#path("pumphouse.toml");
+    fs.writeFileSync(file, change(fs.readFileSync(file, "utf8")));
+    await this.start();
+  }
+
   /** Kills the process, and deletes the folder. */
   async remove() {
     await this.kill();

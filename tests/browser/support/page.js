@@ -68,6 +68,19 @@ export async function expectAccessible(page, name) {
     }
     expect.soft(await page.evaluate(findOverflow), `${name} on a ${device}`).toEqual([]);
   }
+  await expectUsableOnPhone(page);
+}
+
+/** Checks that the current view fits a phone with text of twice the size, and that a finger can hit its buttons. */
+async function expectUsableOnPhone(page) {
+  await page.setViewportSize(PHONE);
+  await page.evaluate(() => (document.documentElement.style.fontSize = "200%"));
+  expect.soft(await page.evaluate(findOverflow)).toEqual([]);
+
+  await page.evaluate(() => (document.documentElement.style.fontSize = ""));
+  const findSmall = (all) => all.filter((it) => it.offsetHeight < 44 || it.offsetWidth < 44).map((it) => it.outerHTML);
+  expect.soft(await page.locator("button:visible, header nav a").evaluateAll(findSmall)).toEqual([]);
+  await page.setViewportSize(DESKTOP);
 }
 
 /**

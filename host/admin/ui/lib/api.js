@@ -14,9 +14,14 @@ export class ApiError extends Error {
     this.status = status;
   }
 
+  /** Whether the request may have had its effect, although it has failed. */
+  get isUnconfirmed() {
+    return this.status === 0 || this.status >= 500;
+  }
+
   /** Whether the same request may work later. */
   get isTemporary() {
-    return this.status === 0 || this.status === 429 || this.status >= 500;
+    return this.isUnconfirmed || this.status === 429;
   }
 }
 

@@ -1,6 +1,6 @@
 // Reads the filter for dead letters from the page's URL, and converts it for the API.
 
-const NAMES = ["group", "handler", "subscription", "reason", "text", "since", "missing"];
+const NAMES = ["group", "handler", "subscription", "reason", "search", "text", "since", "missing"];
 
 /** The values of `since` in the address, with their labels and hours. */
 export const PERIODS = new Map([
@@ -12,7 +12,7 @@ export const PERIODS = new Map([
 /** Reads the filter from the URL's query, and drops empty and unknown values. */
 export function readFilter(query) {
   const filter = Object.fromEntries(
-    NAMES.filter((name) => query.get(name)).map((name) => [name, query.get(name)]),
+    NAMES.filter((name) => query.get(name)?.trim()).map((name) => [name, query.get(name)]),
   );
 
   if (!PERIODS.has(filter.since)) delete filter.since;

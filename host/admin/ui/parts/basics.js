@@ -65,6 +65,9 @@ export function HandlerLink({ name }) {
 /**
  * A button. It is disabled if the caller lacks the role in `needs`. A disabled button stays
  * focusable, so disabling it doesn't move the focus.
+ *
+ * A button that changes something ignores the second click of a double click. The first click may
+ * have moved the page, so that the second hits another button.
  */
 export function Button({
   kind = "",
@@ -78,6 +81,7 @@ export function Button({
 }) {
   const denial = useDenial(needs);
   const isOff = Boolean(denial || isDisabled);
+  const isRepeat = (event) => event.detail > 1 && Boolean(needs || kind.includes("primary"));
 
   return html`<button
     type=${type}
@@ -85,7 +89,7 @@ export function Button({
     aria-label=${label}
     aria-disabled=${isOff ? "true" : undefined}
     title=${denial ? `This ${denial}.` : hint}
-    onClick=${(event) => (isOff ? event.preventDefault() : onClick?.())}
+    onClick=${(event) => (isOff || isRepeat(event) ? event.preventDefault() : onClick?.())}
   >${children}</button>`;
 }
 

@@ -91,10 +91,10 @@ function Deployments({ deployments, timeOf }) {
       ({ minute, handler, version }) => html`<li>
         <span class="swatch deployment" />
         <${HandlerLink} name=${handler} /> <${Version} digest=${version} />
-        ${` deployed at ${timeOfDay(timeOf(minute))}`}
+        ${` became active at ${timeOfDay(timeOf(minute))}`}
       </li>`,
     )}
-    ${earlier > 0 && html`<li>and ${count(earlier, "earlier deployment")}</li>`}
+    ${earlier > 0 && html`<li>and ${count(earlier, "earlier change")}</li>`}
   </ul>`;
 }
 

@@ -1,8 +1,8 @@
 // Tables and their pages. On a narrow screen, each row becomes a block with labels.
 
-import { useState } from "preact/hooks";
 import { number } from "../lib/format.js";
 import { html } from "../lib/html.js";
+import { usePosition } from "../lib/position.js";
 import { Button } from "./basics.js";
 
 /**
@@ -28,9 +28,12 @@ export function Table({ label, columns, rows, rowKey, isNested }) {
   </table>`;
 }
 
-/** Splits a list. Returns the visible `rows`, the `pager`, and `reset` for a new search. */
-export function usePages(all, label, pageSize = 25) {
-  const [wanted, setPage] = useState(0);
+/**
+ * Splits a list. Returns the visible `rows`, the `pager`, and `reset` for a new search. A list in a
+ * dialog `isTemporary`, and always starts on its first page.
+ */
+export function usePages(all, label, { pageSize = 25, isTemporary } = {}) {
+  const [wanted, setPage] = usePosition(isTemporary ? null : `${location.hash} ${label}`, 0);
   const lastPage = Math.max(0, Math.ceil(all.length / pageSize) - 1);
   const page = Math.min(wanted, lastPage);
 
@@ -47,7 +50,7 @@ export function usePages(all, label, pageSize = 25) {
 
 /** Like `usePages`, for the rows that have the text `query` in one of their `names`. */
 export function useSearch(all, label, names) {
-  const [query, setQuery] = useState("");
+  const [query, setQuery] = usePosition(`${location.hash} search of ${label}`, "");
   const wanted = query.trim().toLowerCase();
   const matches = all.filter((row) => names(row).some((it) => it.toLowerCase().includes(wanted)));
   const { rows, pager, reset } = usePages(matches, label);

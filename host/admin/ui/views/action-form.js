@@ -1,5 +1,4 @@
-// The form before a redrive's preview. It asks for a corrected body, or for the subscription and
-// handlers that get dead letters which don't name their own.
+// The forms of a redrive. Each calls `onSubmit` with fields for the redrive's request.
 
 import { useState } from "preact/hooks";
 import { handlersOf } from "../lib/bindings.js";
@@ -11,28 +10,38 @@ import { Button, ErrorNotice } from "../parts/basics.js";
 const MAX_EDITED_LENGTH = 256 * 1024;
 const MAX_FILE_BYTES = 16 * 1024 * 1024;
 
-/** Calls `onSubmit` with fields for the redrive's request. */
-export function ActionForm({ action: { message, needsTarget }, status, onSubmit, onClose }) {
+export function BodyForm({ action: { message, draft }, ...rest }) {
+  const read = async ({ elements }) => ({ body_base64: toBase64(await readBody(elements.body)) });
+  return html`<${Form} read=${read} ...${rest}>
+    <${BodyField} original=${message.body} draft=${draft} />
+  <//>`;
+}
+
+/** For dead letters that name no subscription or handler, or one that no longer exists. */
+export function TargetForm({ status, ...rest }) {
+  const read = (form) => ({
+    to: form.elements.to.value || undefined,
+    to_handlers: new FormData(form).getAll("handler"),
+  });
+  return html`<${Form} read=${read} ...${rest}>
+    <${TargetFields} subscriptions=${status.subscriptions} />
+  <//>`;
+}
+
+function Form({ read, onSubmit, onClose, children }) {
   const [error, setError] = useState(null);
 
   async function submit(event) {
     event.preventDefault();
-    const { body, to } = event.target.elements;
-
     try {
-      onSubmit({
-        to: to?.value || undefined,
-        to_handlers: new FormData(event.target).getAll("handler"),
-        body_base64: body && toBase64(await readBody(body)),
-      });
+      onSubmit(await read(event.target));
     } catch (error) {
       setError(error);
     }
   }
 
   return html`<form class="stack" onSubmit=${submit}>
-    ${message && html`<${BodyField} original=${message.body} />`}
-    ${needsTarget && html`<${TargetFields} subscriptions=${status.subscriptions} />`}
+    ${children}
     <${ErrorNotice} error=${error} />
     <div class="dialog-actions">
       <${Button} onClick=${onClose}>Cancel<//>
@@ -47,12 +56,13 @@ function TargetFields({ subscriptions }) {
 
   return html`
     <label class="field">
-      Subscription for dead letters that name none
+      Subscription for dead letters that name none, or one that no longer exists
       <select name="to" onChange=${(event) => setTo(event.target.value)}>
         <option value="">Leave them out</option>
         ${subscriptions.map(({ name }) => html`<option value=${name}>${name}</option>`)}
       </select>
     </label>
+    ${handlers.length === 1 && html`<input type="hidden" name="handler" value=${handlers[0]} />`}
     ${
       handlers.length > 1 &&
       html`<div key=${to} class="stack tight" role="group" aria-labelledby="to-handlers">
@@ -66,8 +76,9 @@ function TargetFields({ subscriptions }) {
   `;
 }
 
-function BodyField({ original }) {
-  const [text, setText] = useState(original);
+function BodyField({ original, draft }) {
+  const [text, setText] = useState(draft.current);
+  draft.current = text;
 
   // Ask for a file if the body can't be edited exactly. A text area would change every carriage
   // return, even in lines that nobody edits.
@@ -92,6 +103,10 @@ function BodyField({ original }) {
       value=${text}
       onInput=${(event) => setText(event.target.value)}
     />
+    ${
+      text !== original &&
+      html`<div><${Button} kind="small" onClick=${() => setText(original)}>Restore the original<//></div>`
+    }
     <p class="note" role="status">
       ${isBroken ? "The original was valid JSON, but this isn't." : "The headers stay the same."}
     </p>

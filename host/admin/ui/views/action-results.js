@@ -44,7 +44,7 @@ export function Result({ task: { progress, error, continues }, name }) {
 
   // Without an answer, the page can't know what the job did.
   if (error) {
-    const isUnknown = continues && (error.status === 0 || error.status >= 500 || progress.jobId);
+    const isUnknown = continues && (error.isUnconfirmed || progress.jobId);
     return html`
       <${ErrorNotice}
         error=${error}
@@ -77,7 +77,10 @@ export function Problems({ progress: { errors, failures }, title = "Failures" })
 }
 
 export function Reports({ label, reports }) {
-  const { rows, pager } = usePages(reports, label, REPORTS_PER_PAGE);
+  const { rows, pager } = usePages(reports, label, {
+    pageSize: REPORTS_PER_PAGE,
+    isTemporary: true,
+  });
   const describe = ({ result, detail }) => `${result}${result === "planned" ? "" : ":"} ${detail}`;
 
   return html`<div class="reports">

@@ -3,14 +3,16 @@
 // ids. So it never touches a dead letter that arrived after the preview.
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { handlersOf } from "../lib/bindings.js";
 import { command, deadLetterCommand, selectsAll } from "../lib/commands.js";
 import { capitalize, deadLetters, number } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { followJob, listIds, MAX_IDS, newProgress, runJob, saveMessages } from "../lib/jobs.js";
 import { refresh } from "../lib/poll.js";
-import { Button, Command, ErrorNotice, Notice } from "../parts/basics.js";
+import { canResume } from "../lib/status.js";
+import { Button, Command, ErrorNotice, Notice, Text } from "../parts/basics.js";
 import { Dialog } from "../parts/dialog.js";
-import { ActionForm } from "./action-form.js";
+import { BodyForm, TargetForm } from "./action-form.js";
 import { Problems, Progress, Reports, Result } from "./action-results.js";
 
 const MAX_RATE = 1_000_000;
@@ -41,28 +43,23 @@ const ACTIONS = {
 };
 
 /**
- * An `action` has a `name` and a `filter`, and maybe more: `needsTarget` makes the dialog ask for a
- * subscription, `message` is the message to correct, and `jobId` names a running job to follow.
+ * An `action` has a `name` and a `filter`, and maybe more: `message` is the message to correct,
+ * `draft` a reference to its edited body, and `jobId` names a running job to follow.
  */
 export function ActionDialog({ action, status, onClose }) {
-  const needsForm = action.name === "correct" || (action.name === "redrive" && action.needsTarget);
-  const [options, setOptions] = useState(needsForm ? null : {});
+  const [{ form, options }, setState] = useState({ form: action.message && BodyForm, options: {} });
 
   const close = () => {
     onClose();
     refresh();
   };
+  const submit = (fields) => setState({ options: { ...options, ...fields } });
+  const askForTarget = () => "to" in options || setState({ form: TargetForm, options });
 
-  let step = html`<${ActionForm}
-    action=${action}
-    status=${status}
-    onSubmit=${setOptions}
-    onClose=${close}
-  />`;
-  if (action.jobId || action.name === "scan") {
-    step = html`<${Watch} action=${action} onClose=${close} />`;
-  } else if (options)
-    step = html`<${Steps} action=${action} options=${options} onClose=${close} />`;
+  const shared = { action, status, onClose: close };
+  let step = html`<${Steps} options=${options} onMissingTarget=${askForTarget} ...${shared} />`;
+  if (action.jobId || action.name === "scan") step = html`<${Watch} ...${shared} />`;
+  else if (form) step = html`<${form} onSubmit=${submit} ...${shared} />`;
 
   return html`<${Dialog} title=${ACTIONS[action.name].title} onClose=${close}>${step}<//>`;
 }
@@ -120,7 +117,10 @@ function Watch({ action: { name, jobId }, onClose }) {
   );
 }
 
-function Steps({ action: { name, filter }, options, onClose }) {
+/** The host's advice for a dead letter whose subscription or handler is unknown, or was renamed. */
+const needsTarget = ({ detail }) => /\s--to(-handler)? /.test(detail);
+
+function Steps({ action: { name, filter }, status, options, onMissingTarget, onClose }) {
   const [preview, startPreview] = useTask();
   const [run, startRun] = useTask();
   const [rate, setRate] = useState("");
@@ -130,6 +130,10 @@ function Steps({ action: { name, filter }, options, onClose }) {
     const body = { filter, all: selectsAll(filter), dry_run: true, ...options };
     startPreview((task) => (verb === "save" ? listIds(filter, task) : runJob(verb, body, task)));
   }, []);
+
+  useLayoutEffect(() => {
+    if (preview?.isDone && preview.progress.failures.some(needsTarget)) onMissingTarget();
+  }, [preview?.isDone]);
 
   function confirm(ids) {
     if (verb === "save") return startRun((task) => saveMessages(ids, task));
@@ -150,6 +154,7 @@ function Steps({ action: { name, filter }, options, onClose }) {
   if (preview?.isDone && !preview.error && !preview.progress.isCancelled) {
     return html`<${Preview}
       progress=${preview.progress}
+      status=${status}
       rate=${rate}
       onRate=${setRate}
       onConfirm=${confirm}
@@ -170,7 +175,7 @@ function Steps({ action: { name, filter }, options, onClose }) {
   `;
 }
 
-function Preview({ name, progress, equivalent, rate, onRate, onConfirm, onClose }) {
+function Preview({ name, progress, status, equivalent, rate, onRate, onConfirm, onClose }) {
   const [copy, startCopy] = useTask();
   const { verb, effect } = ACTIONS[name];
   const planned = progress.planned.slice(0, MAX_IDS);
@@ -200,6 +205,7 @@ function Preview({ name, progress, equivalent, rate, onRate, onConfirm, onClose 
       progress.planned.length > MAX_IDS &&
       html`<${Notice}>More match. One action takes ${number(MAX_IDS)}; repeat it for the rest.<//>`
     }
+    ${verb === "redrive" && html`<${PausedTargets} planned=${planned} status=${status} />`}
     <${Reports} label="planned dead letters" reports=${planned} />
     <${Problems} progress=${progress} title="Left out" />
     ${name === "redrive" && ids.length > 1 && html`<${RateField} rate=${rate} onRate=${onRate} />`}
@@ -221,6 +227,19 @@ function Preview({ name, progress, equivalent, rate, onRate, onConfirm, onClose 
       <//>
     </div>
   </form>`;
+}
+
+function PausedTargets({ planned, status }) {
+  const words = new Set(planned.flatMap(({ detail }) => detail.split(/[ ,]/)));
+  const isCalled = (subscription) => handlersOf(subscription).some((name) => words.has(name));
+  const names = status.subscriptions
+    .filter((it) => canResume(it) && isCalled(it))
+    .map((it) => it.name);
+  if (names.length === 0) return null;
+
+  return html`<${Notice} level="warning">
+    <${Text} value=${names.join(", ")} max=${300} /> is paused, but its handler still runs for a redrive.
+  <//>`;
 }
 
 function RateField({ rate, onRate }) {

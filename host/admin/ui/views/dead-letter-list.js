@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import { deadLetters, number } from "../lib/format.js";
 import { html } from "../lib/html.js";
+import { usePosition } from "../lib/position.js";
 import { links } from "../lib/router.js";
 import { Count, Loaded, Notice, PageHeader, RoleNote, Text, Time } from "../parts/basics.js";
 import { Pager, Table } from "../parts/table.js";
@@ -21,8 +22,6 @@ export function DeadLetterList({ filter, status, jobs, onAction }) {
   const summary = useFiltered("v1/dead-letters/summary", filter);
   const { total, groups = [] } = summary.data ?? {};
   const group = filter.group && groups[0];
-  // If some dead letters name no handler, `needsTarget` makes a redrive ask where to send them.
-  const selection = { filter, needsTarget: groups.some((group) => !group.handler) };
 
   const title = filter.group ? "Group of dead letters" : "List of dead letters";
   const heading = group?.cause ? html`<${Text} value=${group.cause} max=${200} />` : title;
@@ -31,10 +30,7 @@ export function DeadLetterList({ filter, status, jobs, onAction }) {
 
   return html`
     <${PageHeader} title=${title} heading=${heading} parents=${parents} subtitle=${subtitle}>
-      ${
-        total > 0 &&
-        html`<${ActionButtons} scope="all" selection=${selection} onAction=${onAction} />`
-      }
+      ${total > 0 && html`<${ActionButtons} scope="all" filter=${filter} onAction=${onAction} />`}
     <//>
     <${RoleNote} needs="operate" action="Scanning, redriving and discarding" />
     ${jobs}
@@ -53,7 +49,7 @@ export function DeadLetterList({ filter, status, jobs, onAction }) {
 
 /** The API pages only forwards, so this remembers the cursor of each earlier page. */
 function Pages({ filter, summary, onAction }) {
-  const [cursors, setCursors] = useState([]);
+  const [cursors, setCursors] = usePosition(links.list(filter), []);
   const page = useFiltered("v1/dead-letters", filter, { limit: PAGE_SIZE, after: cursors.at(-1) });
   const { entries = [], next } = page.data ?? {};
 
@@ -61,11 +57,11 @@ function Pages({ filter, summary, onAction }) {
   const range = `${number(start + 1)}–${number(start + entries.length)}`;
   const position = entries.length > 0 && summary ? `${range} of ${number(summary.total)}` : "";
 
-  const show = ({ entries, withheld }) => html`
+  const show = ({ entries, withheld, body_starts }) => html`
     <${Omitted} entries=${entries} withheld=${withheld} />
     ${
       entries.length > 0
-        ? html`<${Entries} entries=${entries} filter=${filter} onAction=${onAction} />`
+        ? html`<${Entries} entries=${entries} bodies=${body_starts} filter=${filter} onAction=${onAction} />`
         : cursors.length > 0
           ? html`<p class="empty">The dead letters of this page are gone.</p>`
           : html`<${NoDeadLetters} summary=${summary} filter=${filter} />`
@@ -99,16 +95,11 @@ function Omitted({ entries, withheld }) {
   <//>`;
 }
 
-function Entries({ entries, filter, onAction }) {
+function Entries({ entries, bodies, filter, onAction }) {
   const [checked, setChecked] = useState([]);
 
   // Only visible rows count, so an action never includes one that has left the page.
-  const selected = entries.filter((entry) => checked.includes(entry.id));
-  const ids = selected.map((entry) => entry.id);
-  const selection = {
-    filter: { ...filter, ids },
-    needsTarget: selected.some((it) => !it.subscription),
-  };
+  const ids = entries.map((entry) => entry.id).filter((id) => checked.includes(id));
 
   const isAll = ids.length === entries.length;
   const toggleAll = () => setChecked(isAll ? [] : entries.map((entry) => entry.id));
@@ -138,6 +129,11 @@ function Entries({ entries, filter, onAction }) {
       cell: (entry) => html`<${Count} value=${entry.redrives} />`,
     },
     {
+      title: "Body",
+      kind: "long",
+      cell: ({ id }) => html`<code><${Text} value=${bodies[id] ?? ""} max=${80} /></code>`,
+    },
+    {
       title: "Error",
       kind: "long",
       cell: (entry) => html`<${Text} value=${entry.error} max=${160} />`,
@@ -160,7 +156,7 @@ function Entries({ entries, filter, onAction }) {
         html`<div class="actions">
           <${ActionButtons}
             scope="${ids.length} selected"
-            selection=${selection}
+            filter=${{ ...filter, ids }}
             onAction=${onAction}
           />
         </div>`

@@ -1,6 +1,6 @@
 // One dead letter: why it failed, its headers, and its exact body.
 
-import { useMemo, useState } from "preact/hooks";
+import { useMemo, useRef, useState } from "preact/hooks";
 import { path } from "../lib/api.js";
 import { bodyBytes, download, hexDump, indentJson, isJson } from "../lib/bytes.js";
 import { deadLetterCommand } from "../lib/commands.js";
@@ -91,16 +91,17 @@ export function DeadLetter({ id, filter, jobs, onAction }) {
 
 function Actions({ letter: { entry, message }, isMissing, onAction }) {
   const filter = { ids: [entry.id], ...(isMissing && { missing: true }) };
-  const selection = { filter, needsTarget: !entry.subscription };
-  const correct = () => onAction({ name: "correct", message, ...selection });
+  // The edited body outlasts the dialog, because the corrected message may fail again.
+  const draft = useRef(message.body);
+  const correct = () => onAction({ name: "correct", message, draft, filter });
 
   return html`
     <${Button} needs="operate" onClick=${correct}>Correct<//>
-    <${ActionButtons} selection=${selection} onAction=${onAction} />
+    <${ActionButtons} filter=${filter} onAction=${onAction} />
   `;
 }
 
-function Content({ entry, message }) {
+function Content({ entry, message, diagnosis }) {
   const errors = [
     ["Error", entry.error || "The message has no error text."],
     ["Error of the last redrive", entry.redrive_error],
@@ -115,11 +116,22 @@ function Content({ entry, message }) {
   return html`<div class="columns">
     <div class="stack">
       ${errors.map(error)}
+      <${Lines} title="Stack trace" lines=${diagnosis?.stack} />
+      <${Lines} title="Failed requests" lines=${diagnosis?.failed_requests} />
+      <${Lines} title="Last log lines" lines=${diagnosis?.logs} />
       <${Body} id=${entry.id} message=${message} />
       <${Headers} headers=${message.headers} />
     </div>
     <${Details} entry=${entry} message=${message} />
   </div>`;
+}
+
+function Lines({ title, lines = [] }) {
+  if (lines.length === 0) return null;
+
+  return html`<${Card} title=${title}>
+    <pre class="lines"><${Text} value=${lines.join("\n")} max=${PART_LENGTH} /></pre>
+  <//>`;
 }
 
 function Details({ entry, message }) {

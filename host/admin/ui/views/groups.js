@@ -18,15 +18,11 @@ import { ActionButtons, Filters, IndexNotices, isComplete, useFiltered } from ".
 
 export function Groups({ filter, status, jobs, onAction }) {
   const summary = useFiltered("v1/dead-letters/summary", filter);
-  const { total, groups = [] } = summary.data ?? {};
-  const selection = { filter, needsTarget: groups.some((group) => !group.handler) };
+  const total = summary.data?.total;
 
   return html`
     <${PageHeader} title="Dead letters">
-      ${
-        total > 0 &&
-        html`<${ActionButtons} scope="all" selection=${selection} onAction=${onAction} />`
-      }
+      ${total > 0 && html`<${ActionButtons} scope="all" filter=${filter} onAction=${onAction} />`}
     <//>
     <${RoleNote} needs="operate" action="Scanning, redriving and discarding" />
     ${jobs}
@@ -34,7 +30,7 @@ export function Groups({ filter, status, jobs, onAction }) {
     <section class="card" aria-label="Groups">
       <${Filters} filter=${filter} link=${links.groups} status=${status} />
       <${Loaded} result=${summary} what="the dead letters">
-        ${(data) => html`<${GroupTable} summary=${data} filter=${filter} />`}
+        ${(data) => html`<${GroupTable} key=${links.groups(filter)} summary=${data} filter=${filter} />`}
       <//>
     </section>
   `;
@@ -82,6 +78,7 @@ export function NoDeadLetters({ summary, filter }) {
       <a href=${links.groups()}>Show all groups</a>
     <//>`;
   }
+  if (summary?.has_hidden) return html`<${Empty} title="No dead letters that you can see" />`;
   if (!summary || !isComplete(summary)) {
     return html`<${Empty} title="The host knows no dead letters">There may still be some.<//>`;
   }

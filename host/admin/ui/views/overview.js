@@ -21,6 +21,7 @@ import {
 } from "../parts/basics.js";
 import { ActivityChart } from "../parts/charts.js";
 import { Table, usePages } from "../parts/table.js";
+import { HiddenNotice } from "./selection.js";
 import { PauseButton, Subscriptions, useActivity } from "./subscriptions.js";
 import { UrgentTenants, useTenants } from "./tenants.js";
 
@@ -61,9 +62,10 @@ export function Overview({ status, summary }) {
       level=${items[0]?.level}
       hasUrgentTenants=${tenants.hasAny}
       sources=${[status, summary, attention, ...(withTenants ? [tenants.page] : [])]}
-      isCertain=${uncounted.length === 0 && warnings.length === 0}
+      isCertain=${uncounted.length === 0 && warnings.length === 0 && !summary.data?.has_hidden}
     />
     ${items.length === 0 && uncounted.length > 0 && html`<${Uncounted} names=${uncounted} />`}
+    ${summary.data?.has_hidden && html`<${HiddenNotice} />`}
     ${workers?.warnings.map((text) => html`<${IsolationWarning} text=${text} />`)}
     ${items.length > 0 && html`<${Attention} items=${ownItemsFirst(items, status.data)} />`}
     <${UrgentTenants} list=${tenants} />

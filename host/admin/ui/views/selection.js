@@ -26,13 +26,13 @@ export function useFiltered(address, filter, parameters = {}) {
 /** `link` turns a filter into the address of the current view. */
 export function Filters({ filter, link, status }) {
   const change = (values) => location.replace(link({ ...filter, ...values }));
-  const [text, setText] = useState(filter.text ?? "");
+  const [text, setText] = useState(filter.search ?? "");
 
-  useEffect(() => setText(filter.text ?? ""), [filter.text]);
+  useEffect(() => setText(filter.search ?? ""), [filter.search]);
   useEffect(() => {
-    if (text === (filter.text ?? "")) return;
+    if (text === (filter.search ?? "")) return;
 
-    const timer = setTimeout(() => change({ text }), TYPING_PAUSE_MS);
+    const timer = setTimeout(() => change({ search: text }), TYPING_PAUSE_MS);
     return () => clearTimeout(timer);
   }, [text, link(filter)]);
 
@@ -55,7 +55,7 @@ export function Filters({ filter, link, status }) {
     </a>`;
 
   return html`<div class="filters" role="search" aria-label="Dead letters">
-    <${Search} label="Search errors" value=${text} onInput=${setText} />
+    <${Search} label="Search ids, bodies, headers and errors" value=${text} onInput=${setText} />
     ${select(
       "subscription",
       "Subscription",
@@ -66,14 +66,15 @@ export function Filters({ filter, link, status }) {
     ${select("since", "Time of rejection", "Any time", PERIODS.keys(), describePeriod)}
     ${chip("group", `Group ${filter.group}`)}
     ${chip("handler", describeHandler(filter.handler))}
+    ${chip("text", `Error has ${filter.text}`)}
     ${chip("missing", "Only in the index")}
   </div>`;
 }
 
-/** `scope` completes the labels, as in "Redrive all". `selection` goes to the dialog. */
-export function ActionButtons({ scope = "", selection, onAction }) {
+/** `scope` completes the labels, as in "Redrive all". */
+export function ActionButtons({ scope = "", filter, onAction }) {
   const button = (name, kind, needs) =>
-    html`<${Button} kind=${kind} needs=${needs} onClick=${() => onAction({ name, ...selection })}>
+    html`<${Button} kind=${kind} needs=${needs} onClick=${() => onAction({ name, filter })}>
       ${`${capitalize(name)} ${scope}`.trim()}
     <//>`;
 
@@ -85,8 +86,8 @@ export function ActionButtons({ scope = "", selection, onAction }) {
 }
 
 /** Whether the brokers confirm that the index has every dead letter. */
-export function isComplete({ destinations }) {
-  return destinations.every((it) => !it.is_configured || it.depth === it.indexed);
+export function isComplete({ destinations, has_hidden }) {
+  return !has_hidden && destinations.every((it) => !it.is_configured || it.depth === it.indexed);
 }
 
 /** Says how the index differs from the destinations, like the hints of the commands. */
@@ -116,6 +117,7 @@ export function IndexNotices({ summary, filter, onAction }) {
   </a>`;
 
   return html`
+    ${summary.has_hidden && html`<${HiddenNotice} />`}
     ${
       differing.length > 0 &&
       html`<${Notice} level=${level} action=${scan}>
@@ -131,6 +133,13 @@ export function IndexNotices({ summary, filter, onAction }) {
       <//>`
     }
   `;
+}
+
+export function HiddenNotice() {
+  return html`<${Notice}>
+    <strong>Some dead letters are hidden.</strong> You share a dead-letter queue with other tenants,
+    so only the operator sees the dead letters there.
+  <//>`;
 }
 
 function Lines({ destinations, describe }) {

@@ -1,6 +1,6 @@
 // The table of subscriptions, and pausing them.
 
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { path, request, withQuery } from "../lib/api.js";
 import { canResume, isRunning, seriesOf } from "../lib/status.js";
 import { handlersOf, isAllHandlers } from "../lib/bindings.js";
@@ -34,9 +34,19 @@ export function useActivity(names) {
   return usePoll(address, { intervalMs: ACTIVITY_INTERVAL_MS, keepsData: true });
 }
 
+/** Puts the urgent ones first. Each then keeps its place, so that no row moves under the pointer. */
+function useSorted(subscriptions) {
+  const urgencies = useRef(new Map()).current;
+  for (const it of subscriptions) {
+    if (!urgencies.has(it.name)) urgencies.set(it.name, !it.healthy + !isRunning(it));
+  }
+  return subscriptions.toSorted((a, b) => urgencies.get(b.name) - urgencies.get(a.name));
+}
+
 export function Subscriptions({ subscriptions }) {
-  const urgency = (it) => !it.healthy + !isRunning(it);
-  const sorted = subscriptions.toSorted((a, b) => urgency(b) - urgency(a));
+  const sorted = useSorted(subscriptions);
+  const jobs = usePoll(subscriptions.some(canResume) ? "v1/jobs" : null).data?.jobs ?? [];
+  const hasRedrive = jobs.some((job) => job.operation === "redrive" && !job.dry_run);
   const names = (it) => [it.name, ...handlersOf(it), it.condition];
   const { rows, pager, search } = useSearch(sorted, "subscriptions", names);
   const activity = useActivity(rows.length > 0 ? rows.map((it) => it.name).sort() : null);
@@ -55,7 +65,7 @@ export function Subscriptions({ subscriptions }) {
         ? html`<${Empty} title="No subscription matches" />`
         : html`<${Table}
             label="Subscriptions"
-            columns=${columns(activity.data)}
+            columns=${columns(activity.data, hasRedrive)}
             rows=${rows.flatMap((it) => [it, ...nestedRows(it)])}
             rowKey=${(it) => it.name}
             isNested=${(it) => it.isNested}
@@ -81,7 +91,7 @@ function nestedRows(subscription) {
   return rows.map(nest);
 }
 
-function columns(activity) {
+function columns(activity, hasRedrive) {
   const counter = (name) => ({
     title: capitalize(name),
     kind: "number",
@@ -95,7 +105,10 @@ function columns(activity) {
   const unlessNested = onlyIf((it) => !it.isNested);
 
   const before = [
-    { title: "State", cell: (it) => html`<${State} subscription=${it} />` },
+    {
+      title: "State",
+      cell: (it) => html`<${State} subscription=${it} hasRedrive=${hasRedrive} />`,
+    },
     { title: "Rate", kind: "number", cell: (it) => rate(it.messages_per_second) },
   ];
   const after = [
@@ -128,11 +141,21 @@ function Name({ row }) {
     <div class="secondary">${handlers}</div>`;
 }
 
-function State({ subscription }) {
+/** A pause stops neither the calls in progress nor a redrive. */
+function describeRemainingCalls(subscription, hasRedrive) {
+  if (!canResume(subscription)) return null;
+  const { in_flight } = subscription;
+  if (in_flight > 0) return `the handler still runs for ${count(in_flight, "message")}`;
+  return hasRedrive && "the handler may still run for a redrive";
+}
+
+function State({ subscription, hasRedrive }) {
+  const remaining = describeRemainingCalls(subscription, hasRedrive);
   const { healthy, condition, problem } = subscription;
   const level = isRunning(subscription) ? "ok" : healthy ? "warning" : "error";
 
   return html`<${Badge} level=${level}>${condition}<//>
+    ${remaining && html`<div class="secondary">${remaining}</div>`}
     ${
       problem &&
       html`<div class="secondary problem">
@@ -161,7 +184,10 @@ export function PauseButton({ subscription }) {
       const unconfirmed = await request(method, path`v1/subscriptions/${name}/pause`);
       setState({ failure: unconfirmed && { ...describeUnconfirmed(unconfirmed), equivalent } });
     } catch (error) {
-      setState({ failure: { error, title: `Can't ${verb} ${name}`, equivalent } });
+      const title = error.isUnconfirmed
+        ? `Not confirmed: ${name} may still ${verb}`
+        : `Can't ${verb} ${name}`;
+      setState({ failure: { error, title, equivalent } });
     }
     refresh();
   }

@@ -6,6 +6,7 @@ import { withQuery } from "../lib/api.js";
 import { number } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { SLOW_MS, TYPING_PAUSE_MS, usePoll } from "../lib/poll.js";
+import { usePosition } from "../lib/position.js";
 import { links } from "../lib/router.js";
 import { Badge, Card, Count, Empty, Loaded, PageHeader, Search, Text } from "../parts/basics.js";
 import { Pager, Table } from "../parts/table.js";
@@ -52,7 +53,7 @@ function Lists({ search }) {
  * earlier page. Null requests nothing.
  */
 export function useTenants(parameters) {
-  const [cursors, setCursors] = useState([]);
+  const [cursors, setCursors] = usePosition(`tenants ${JSON.stringify(parameters)}`, []);
   const address = parameters && withQuery("v1/tenants", { ...parameters, after: cursors.at(-1) });
   const page = usePoll(address, { intervalMs: SLOW_MS });
   const { tenants = [], next } = page.data ?? {};

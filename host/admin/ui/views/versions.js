@@ -129,9 +129,17 @@ function HostsBehind({ rollout }) {
   <//>`;
 }
 
-function History({ name, desired, entries, onChoose }) {
-  const { rows, pager } = usePages(entries.toReversed(), "versions", ENTRIES_PER_PAGE);
-  if (entries.length === 0) {
+/** The entries and the changes of settings, newest first. Only an entry has a `digest`. */
+function listChanges(entries, settings) {
+  const changes = settings.map((it, index) => ({ ...it, key: `setting ${index}` }));
+  const position = (it) => it.number ?? it.after_entry;
+  return [...entries, ...changes].toSorted((a, b) => position(a) - position(b)).reverse();
+}
+
+function History({ name, desired, entries, setting_changes = [], onChoose }) {
+  const changes = listChanges(entries, setting_changes);
+  const { rows, pager } = usePages(changes, "versions", { pageSize: ENTRIES_PER_PAGE });
+  if (changes.length === 0) {
     return html`<${Empty} title="No versions yet">Its messages wait for the first deployment.<//>
       <div class="card-footer"><${Command} text=${command("deploy", { handler: name })} /></div>`;
   }
@@ -163,7 +171,17 @@ function History({ name, desired, entries, onChoose }) {
       ${label}
     <//>`;
   };
-  const change = ({ kind, error }) => html`${kind.replaceAll("-", " ")}
+  const setting = ({ name, is_set }) =>
+    html`<${Text} value="setting ${name} ${is_set ? "set" : "unset"}" max=${200} />`;
+  const change = ({
+    kind,
+    error,
+    restored_settings: restored = [],
+  }) => html`${kind.replaceAll("-", " ")}
+    ${
+      restored.length > 0 &&
+      html`<div class="secondary"><${Text} value="restored ${restored.join(", ")}" max=${200} /></div>`
+    }
     ${
       error &&
       html`<div class="secondary">
@@ -172,16 +190,16 @@ function History({ name, desired, entries, onChoose }) {
     }`;
 
   const columns = [
-    { title: "Version", kind: "main id", cell: version },
+    { title: "Version", kind: "main id", cell: (it) => it.digest && version(it) },
     { title: "Number", kind: "number", cell: (it) => it.number },
     { title: "Time", cell: (it) => html`<${Time} value=${it.at} />` },
     { title: "Author", kind: "name", cell: (it) => html`<${Text} value=${it.author} />` },
-    { title: "Change", kind: "long", cell: change },
-    { title: "Action", kind: "control", cell: action },
+    { title: "Change", kind: "long", cell: (it) => (it.digest ? change(it) : setting(it)) },
+    { title: "Action", kind: "control", cell: (it) => it.digest && action(it) },
   ];
 
   return html`
-    <${Table} label="Versions" columns=${columns} rows=${rows} rowKey=${(it) => it.number} />
+    <${Table} label="Versions" columns=${columns} rows=${rows} rowKey=${(it) => it.number ?? it.key} />
     ${pager}
     <div class="card-footer"><${RoleNote} needs="deploy" action="Changing the version" /></div>
   `;
@@ -255,7 +273,9 @@ function RollbackDialog({ name, digest, history, onClose }) {
   const { label, warning } = abortsCanary
     ? { label: "Abort canary" }
     : describeAction(entries, digest);
-  const failure = error?.isTemporary ? "Not confirmed; check the versions" : "The host refused it";
+  const failure = error?.isUnconfirmed
+    ? "Not confirmed; check the versions"
+    : "The host refused it";
 
   async function send() {
     setState({ isBusy: true });
