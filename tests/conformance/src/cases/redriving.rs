@@ -280,11 +280,13 @@ async fn history(fixture: Fixture) -> Result<Verdict> {
         let seen = (entry.redrives as usize, &entry.first_error, &*entry.error);
         ensure_eq("history", seen, (round, &first_error, "on purpose"))?;
         let letter = operator.dead_letters().get(entry.id.clone()).await?.context("no message")?;
-        header_counts.push(letter.message.headers.len());
+        // The broker's copy has no diagnosis, and the job may be the first to index that copy.
+        let headers = letter.message.headers.iter().filter(|(name, _)| *name != names::DIAGNOSIS);
+        header_counts.push(headers.count());
     }
     // The dead letter has all metadata except `rejectionCause`, which a handler's rejection lacks.
-    // Five more headers record the redrives, and one has the call's log.
+    // The other five headers record the redrives.
     let metadata = names::RESERVED.len() - 1;
-    ensure_eq("headers", header_counts, vec![metadata + 6; 3])?;
+    ensure_eq("headers", header_counts, vec![metadata + 5; 3])?;
     Ok(Holds)
 }
