@@ -1,8 +1,7 @@
 //! The state of a subscription that outlasts a reload of the configuration.
 //!
-//! A reload replaces the subscription's *pump*, the loop that receives and handles its messages.
-//! The old pump is *retired*: it only finishes the messages that it has. Until then, both pumps
-//! share this state.
+//! A reload retires the subscription's pump, and starts a new one. Until the old pump has finished
+//! its messages, both pumps share this state.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};

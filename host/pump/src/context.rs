@@ -1,5 +1,4 @@
-//! The state that the parts of a *pump* share. A pump is the loop that receives the messages of one
-//! subscription and passes them to its *bindings*, one for each handler.
+//! The state that the parts of a pump share.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -102,8 +101,8 @@ impl Context {
         }
     }
 
-    /// Queues the message behind the others with its ordering key. That queue is the key's *lane*.
-    /// `None` if the message has no key, or the source keeps no order.
+    /// Queues the message in the lane of its ordering key. `None` if the message has no key, or the
+    /// source keeps no order.
     pub(crate) fn enter_lane(&self, message: &Message) -> Option<Place> {
         let key = message.ordering_key.as_ref()?;
         (self.capabilities().ordering == Ordering::Key).then(|| self.carryover.lanes.enter(key))

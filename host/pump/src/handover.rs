@@ -1,5 +1,5 @@
-//! Passes a subscription's state from one *pump* (its receiving loop) to the next. A reload
-//! *retires* the old pump, which then only finishes its messages, and starts a replacement.
+//! Passes a subscription's state from one pump to the next, when a reload retires the old pump and
+//! starts a replacement.
 
 use std::sync::Arc;
 

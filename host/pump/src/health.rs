@@ -1,5 +1,5 @@
-//! Tracks whether a *pump*, the receiving loop of one subscription, can reach its broker and its
-//! other dependencies. Logs each problem once when it starts and once when it ends.
+//! Tracks whether a pump can reach its broker and its other dependencies. Logs each problem once
+//! when it starts and once when it ends.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

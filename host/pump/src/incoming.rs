@@ -1,8 +1,5 @@
 //! A message on its way to the handlers, with the facts that decisions need: its count and its age.
 //!
-//! Its *count* is the number of its earlier deliveries. A *redriven* message is a dead letter that
-//! is given to its handler again. The *store* is the host's own database.
-//!
 //! Codes such as C-7 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;

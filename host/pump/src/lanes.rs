@@ -1,9 +1,7 @@
-//! Lets messages with the same key take turns. A *lane* is the queue of one key.
+//! Lets messages with the same key take turns.
 //!
 //! A subscription has lanes for ordering keys, to keep its messages in order. A handler with a
 //! database also has lanes for deduplication keys, so that duplicates don't run together.
-//!
-//! To *release* a message is to return it to its source, for a later delivery.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -47,8 +45,11 @@ impl Unfinished {
 /// Wakes a message that waits for its turn.
 type Next = oneshot::Sender<Option<Unfinished>>;
 
-/// The lanes, by key. A key is in the map while one of its messages has the turn. The queue has the
-/// messages that wait behind that one.
+/// The lanes, by key. A lane is the queue of the messages with the same ordering key or
+/// deduplication key.
+///
+/// A key is in the map while one of its messages has the turn. The queue has the messages that wait
+/// behind that one.
 #[derive(Default, Clone)]
 pub(crate) struct Lanes(Arc<Mutex<HashMap<String, VecDeque<Next>>>>);
 

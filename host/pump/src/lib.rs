@@ -1,5 +1,4 @@
-//! The message pump: receives the messages of a subscription, calls its handlers, and settles them
-//! (removes or releases them).
+//! The message pump: receives the messages of a subscription, calls its handlers, and settles them.
 //!
 //! ```no_run
 //! use std::time::Duration;
@@ -22,24 +21,25 @@
 //!    of keys, asks the bindings, and settles.
 //! 3. `handle` in `binding/mod.rs` skips duplicates, calls the handler and decides.
 //!
-//! On the way, the handler's *outcome* (ack, defer, reject) or fault becomes the binding's
-//! *decision*, which applies the retry policy. That becomes the *action* for the broker: remove the
-//! message, or *release* it so that it is delivered again.
+//! On the way, the handler's outcome or fault becomes the binding's `Decision`, which applies the
+//! retry policy. That becomes the `Action` for the broker: remove the message, or release it.
 //!
 //! # Words
 //!
-//! These add to `docs/reference/glossary.md`. Numbers such as C-18 are the rules in
-//! `docs/how-it-works/rules.md`.
+//! This crate uses the words of `docs/reference/glossary.md`, `ARCHITECTURE.md` and
+//! `pumphouse-contract`. Numbers such as C-18 are the rules in `docs/how-it-works/rules.md`.
 //!
-//! - A **binding** is one handler of a subscription, with its limits and grants.
-//! - An **attempt** is the work of one binding on one delivery. It can repeat its call.
-//! - A **batch** is the messages that share a call. A message that shares none runs **alone**.
-//! - A **slot** is the set of permits that a message has, one for each concurrency limit. While the
-//!   message waits, it frees the permits that other subscriptions also use, such as the tenant's.
-//! - A **lane** is the queue of the messages with the same ordering key or deduplication key.
-//! - A handler can ask its subscription to start no calls for a while. That is a **hold**.
-//! - When a lease is lost or the pump stops, the pump **recalls** the message: it cancels the
-//!   binding's work, and releases the message.
+//! Each of its own words is defined in one place:
+//!
+//! - attempt: `Attempt` in `binding/attempt.rs`
+//! - slot: `Slot` in `limits/mod.rs`
+//! - lane: `Lanes` in `lanes.rs`
+//! - recall: `Recall` in `waiter.rs`
+//! - retire, drain and abort: [`Pump`]
+//! - suspect: [`CrashGuard`]
+//! - a lease's reserve: [`LeaseSettings`]
+//! - linger: `linger.rs`
+//! - an outgoing message's identity: `outbox/mod.rs`
 //!
 //! # Layers
 //!

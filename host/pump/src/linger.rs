@@ -1,6 +1,6 @@
 //! Decides how long a request to the broker *lingers*: waits briefly, so that it can cover more
-//! messages. That applies to receives, and to *settlements*, which remove or release messages. The
-//! rule is the same for all brokers. See `docs/adr/0095-batches-and-wake-ups.md`.
+//! messages. That applies to receives, and to settlements. The rule is the same for all brokers.
+//! See `docs/adr/0095-batches-and-wake-ups.md`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -45,7 +45,7 @@ struct Recent {
     /// The part of `duration` in which the call waited for a processor or an instance.
     waited: Duration,
     last_finish: Instant,
-    /// How many messages in a row were *serial*: no other message finished while they ran.
+    /// How many messages in a row were serial (see `MAX_SERIAL_MESSAGES`).
     serial_messages: u32,
 }
 

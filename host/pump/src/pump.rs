@@ -1,11 +1,8 @@
-//! A *pump* receives the messages of one subscription and passes them to its handlers.
+//! Starts, runs and stops the pump of one subscription.
 //!
 //! Start at [`run`]. What happens to a single message is in `process/mod.rs`.
 //!
-//! To *release* a message is to return it to its source. The broker counts that delivery towards
-//! `max_deliveries`, even if no handler saw it. To *settle* a message is to remove or release it. A
-//! *slot* is the right to process one message within the concurrency limits. A *hold* is a time in
-//! which no call starts, at a handler's request.
+//! The broker counts a released delivery towards `max_deliveries`, even if no handler saw it.
 //!
 //! Codes such as C-18 refer to `docs/how-it-works/rules.md`.
 
@@ -34,7 +31,7 @@ use crate::status;
 const MAX_ABORT_TIME: Duration = Duration::from_secs(5);
 /// Time for closing the source, even if the shutdown has none left.
 const MIN_CLOSE_TIME: Duration = Duration::from_secs(1);
-/// A reload *retires* a pump, and starts a replacement. This is how long the retired pump may still
+/// A reload retires a pump, and starts a replacement. This is how long the retired pump may still
 /// start calls, from the start of [`Pump::wait_until_finished`]. The calls use the old settings and
 /// secrets. This is longer than a long poll, so the messages of the last poll still get their
 /// calls.
@@ -224,9 +221,9 @@ impl Pump {
         self.context.hold().end();
     }
 
-    /// *Redrives* a dead letter: gives it to handlers directly, without the source. The
-    /// subscription's limits, order and deduplication apply, but its retry policy doesn't. If only
-    /// some handlers acknowledge, another redrive calls only the rest. Not cancel-safe.
+    /// Redrives a dead letter directly to handlers, without the source. The subscription's limits,
+    /// order and deduplication apply, but its retry policy doesn't. If only some handlers
+    /// acknowledge, another redrive calls only the rest. Not cancel-safe.
     ///
     /// # Errors
     /// No handler matches, or one doesn't acknowledge the message (D-4).
@@ -234,10 +231,10 @@ impl Pump {
         redrive(&self.context, message, to).await
     }
 
-    /// Whether the handler's database has this message's *mark*, the row which shows that its
-    /// transaction is committed. If so, a redrive won't repeat the transaction (T-7). A mark from
-    /// another message with the same key doesn't count. The lookup extends the mark's lifetime.
-    /// `None` if the database doesn't answer.
+    /// Whether the handler's database has this message's mark, which shows that its transaction is
+    /// committed. If so, a redrive won't repeat the transaction (T-7). A mark from another message
+    /// with the same key doesn't count. The lookup extends the mark's lifetime. `None` if the
+    /// database doesn't answer.
     pub async fn has_mark(&self, message: &Message, to: Recipients<'_>) -> Option<bool> {
         has_mark(&self.context, message, to).await
     }

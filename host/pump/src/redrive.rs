@@ -1,10 +1,9 @@
-//! *Redrives* a dead letter: calls handlers with it directly, without the subscription's source.
+//! Redrives a dead letter directly to handlers, without the subscription's source.
 //!
 //! The caller is a redrive job. The job renews the dead letter's lease, and removes the dead letter
 //! if the redrive succeeds (D-1).
 //!
-//! A *binding* is one handler of the subscription. If a message has several, the host's *store*
-//! remembers which of them are done. A *mark* is the record that a message was handled.
+//! If a message has several bindings, the store remembers which of them are done.
 //!
 //! Codes such as D-1 refer to `docs/how-it-works/rules.md`.
 
@@ -243,8 +242,7 @@ pub(crate) async fn has_mark(
 }
 
 /// Waits until the limits allow a call, and no other message with this ordering key is in progress.
-/// Returns the message's place in the key's queue (its *lane*), if it needs one, and its permits
-/// for the limits (its *slot*). Cancel-safe.
+/// Returns the message's place in the key's lane, if it needs one, and its slot. Cancel-safe.
 ///
 /// It polls until the lane is empty, instead of queueing in it. Otherwise, the source's messages
 /// would have to wait behind the redrive.

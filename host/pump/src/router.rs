@@ -1,5 +1,4 @@
-//! Chooses the *bindings* (the handlers of a subscription) that get a message, by their `when`
-//! conditions (C-20).
+//! Chooses the bindings that get a message, by their `when` conditions (C-20).
 //!
 //! Codes such as C-20 refer to `docs/how-it-works/rules.md`.
 

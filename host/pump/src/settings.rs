@@ -1,9 +1,4 @@
-//! The settings and parts from which a *pump* is started: the loop that receives the messages of
-//! one subscription and calls its handlers.
-//!
-//! A *binding* is one handler of the subscription. A *sink* publishes to a destination. A *mark*
-//! records that a message was handled, so that its duplicates are skipped. The *store* is the
-//! host's own database.
+//! The settings and parts from which a pump is started.
 //!
 //! Codes such as C-7 refer to `docs/how-it-works/rules.md`.
 
@@ -236,8 +231,7 @@ pub struct Subscription {
     pub spare_calls: Option<Vec<Arc<SpareCalls>>>,
     /// Limits on the rate of calls: first the subscription's, then the tenant's.
     pub rate_limiters: Vec<Arc<RateLimiter>>,
-    /// Called when a handler asks for a *hold*, a time without calls, to tell the other hosts. Must
-    /// not block.
+    /// Called when a handler asks for a hold, to tell the other hosts. Must not block.
     pub on_hold: Option<Arc<dyn Fn(Duration) + Send + Sync>>,
     /// Records the events of receiving and settling, and of messages that no handler gets.
     pub observer: Arc<dyn Observer>,

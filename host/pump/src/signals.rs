@@ -1,5 +1,4 @@
-//! The signals that tell the tasks of a *pump* (the loop that runs one subscription) to pause or to
-//! stop. To *release* a message is to return it to its source.
+//! The signals that tell the tasks of a pump to pause or to stop.
 
 use std::time::Duration;
 

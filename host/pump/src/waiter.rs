@@ -2,12 +2,7 @@
 //!
 //! - Does the message need its whole [`Slot`] meanwhile? If not, it frees the shared part.
 //! - What ends the wait early? A lost lease always does, and [`Until`] says whether a pause or a
-//!   shutdown does too. The message is then *recalled*: the wait fails, and the pump releases it.
-//!
-//! A *slot* is the message's permits for the concurrency limits. Its shared part belongs to limits
-//! that other subscriptions use too. A shutdown first *drains* (running calls may finish), and
-//! later *aborts* them. The *pump* is the loop that runs the subscription, and it *releases* a
-//! message by returning it to the source.
+//!   shutdown does too. The message is then recalled, and the wait fails.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -45,6 +40,9 @@ pub(crate) enum Until {
 }
 
 /// Watches for the recall of one message, or of any message of a batch.
+///
+/// To recall a message is to cancel the binding's work on it, and to release it. The pump does that
+/// after a lost lease, a pause or a shutdown, for example.
 #[derive(Clone, Copy)]
 pub(crate) struct Recall<'a> {
     subscription: &'a str,

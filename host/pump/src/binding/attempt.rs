@@ -1,11 +1,9 @@
-//! The state of an *attempt*: the work of one binding (a handler of a subscription) on one
-//! delivery.
+//! The state of an attempt.
 //!
 //! An attempt usually makes one call. It makes none for a duplicate. It repeats its call in some
 //! cases, for example if the host has aborted the call, or a conflict has ended its transaction.
 //!
-//! A *mark* records that a message was handled. It is kept in the handler's database if there is
-//! one, and otherwise in the host's *store*, which is the host's own database.
+//! A message's mark is kept in the handler's database if there is one, and otherwise in the store.
 //!
 //! Codes such as B-3 refer to `docs/how-it-works/rules.md`.
 
@@ -21,7 +19,8 @@ use crate::lanes::Place;
 use crate::record::attempt::AttemptRecord;
 use crate::waiter::Waiter;
 
-/// The state that the steps of an attempt share. Dropping it frees the locks that it still has.
+/// An attempt is the work of one binding on one delivery. This is the state that its steps share.
+/// Dropping it frees the locks that it still has.
 pub(crate) struct Attempt<'a> {
     pub(super) incoming: &'a Incoming<'a>,
     pub(crate) waiter: Waiter<'a>,

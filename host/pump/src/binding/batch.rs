@@ -1,14 +1,10 @@
 //! Lets messages share a call (B-1 to B-7).
 //!
-//! A message that is ready for its call joins the open batch as a *member*, instead of preparing a
+//! A message that is ready for its call joins the open batch as a `Member`, instead of preparing a
 //! call itself. Each batch has a task, which waits for more members, makes the call and commits.
 //! Meanwhile, the task watches the members' leases. Afterwards, each message continues in its own
 //! task, which publishes the handler's messages and decides. If the call has failed, each message
-//! tries again *alone*, in a separate call.
-//!
-//! A *mark* records that a message was handled. A *canary* is a new version on trial. A *hold* is a
-//! timed stop of all calls. A message is *recalled* if its work is cancelled by a pause, a shutdown
-//! or a lost lease.
+//! tries again alone.
 //!
 //! Codes such as B-1 refer to `docs/how-it-works/rules.md`.
 
@@ -377,10 +373,9 @@ impl BatchTask {
         span
     }
 
-    /// Waits for something that the call needs, such as an instance. A drain (the start of a
-    /// shutdown) normally cancels such a wait. But a drain also makes a batch stop collecting
-    /// members, so that it can still make its call. For that to work, the wait continues for up to
-    /// [`GRACE`] after a drain.
+    /// Waits for something that the call needs, such as an instance. A drain normally cancels such
+    /// a wait. But a drain also makes a batch stop collecting members, so that it can still make
+    /// its call. For that to work, the wait continues for up to [`GRACE`] after a drain.
     async fn before_call<F: Future>(
         &self,
         leases: &[Arc<LeasedDelivery>],

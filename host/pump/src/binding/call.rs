@@ -5,9 +5,7 @@
 //! A message that shares its call gets its [`PreparedCall`] from `batch.rs` instead. Every call
 //! ends up in [`Caller::execute`], where a message that runs alone is a batch of one.
 //!
-//! A *canary* is a new version on trial, next to the *active* version. A *hold* is a time in which
-//! no call may start, at the handler's request. A *slot* is a message's permits for the concurrency
-//! limits. A wait fails with `Recalled` if a pause, a shutdown or a lost lease cancels it.
+//! A wait fails with `Recalled` if a pause, a shutdown or a lost lease cancels it.
 //!
 //! Codes such as B-7 refer to `docs/how-it-works/rules.md`.
 

@@ -1,7 +1,5 @@
 //! The ways in which a handler's call can end. They determine what happens to the message, and how
-//! a canary (a new version on trial) is scored.
-//!
-//! A *mark* is the record that a message was handled. The *store* is the host's own database.
+//! a canary is scored.
 //!
 //! Codes such as B-3 refer to `docs/how-it-works/rules.md`.
 
@@ -67,8 +65,7 @@ pub(super) enum NoCall {
 
 impl CallEnd {
     /// Whether the message may join a batch if this delivery needs another call. For example, it
-    /// may after a hold (a timed stop that the handler has asked for), but not after a failed
-    /// batch.
+    /// may after a hold, but not after a failed batch.
     pub(super) fn allows_another_batch(&self) -> bool {
         !matches!(
             self,

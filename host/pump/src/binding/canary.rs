@@ -1,8 +1,7 @@
-//! Helpers for a handler that has a *canary*: a new version that gets a share of the messages,
-//! while the *active* version gets the rest. `run_canary` in `call.rs` calls and scores it.
+//! Helpers for a handler that has a canary. `run_canary` in `call.rs` calls and scores it.
 //!
-//! A *mark* is the row in the handler's database which records that a message was handled. It also
-//! stores the messages that the call publishes, in case they must be sent again.
+//! A mark in the handler's database also stores the messages that the call publishes, in case they
+//! must be sent again.
 
 use std::sync::Arc;
 

@@ -1,12 +1,11 @@
 //! Commits a call's transaction, and then publishes the messages that the handler has put into its
-//! *outbox*. `docs/how-it-works/delivery.md` says what a crash leaves behind at each step.
+//! outbox. `docs/how-it-works/delivery.md` says what a crash leaves behind at each step.
 //!
-//! With `deduplicate`, a *mark* records that the incoming message was handled. If the handler has a
-//! database, the transaction writes the mark there, together with the outgoing messages, so that
-//! the next delivery can publish them after a crash. Otherwise, the mark is in the host's *store*.
+//! With `deduplicate`, the incoming message gets a mark. If the handler has a database, the
+//! transaction writes the mark there, together with the outgoing messages, so that the next
+//! delivery can publish them after a crash. Otherwise, the mark is in the store.
 //!
-//! A *canary* is a new version on trial. A wait fails with `Recalled` if a shutdown or a lost lease
-//! cancels it.
+//! A wait fails with `Recalled` if a shutdown or a lost lease cancels it.
 //!
 //! Codes such as T-8 refer to `docs/how-it-works/rules.md`.
 

@@ -1,12 +1,9 @@
 //! Stops messages that keep killing the host (C-17).
 //!
-//! A message is *suspect* if it is delivered more often than `max_deliveries`. Its last allowed
-//! call should have ended in an ack or a rejection, so the host may have died during that call.
-//! Before each call of a suspect, the guard increases a counter in the store, and afterwards resets
-//! it. So the counter says how many calls never ended. After three such calls, the message is
-//! rejected.
-//!
-//! The *store* is the host's own database. A *mark* is the record that a message was handled.
+//! A message's last allowed call should end in an ack or a rejection. If the message comes again,
+//! the host may have died during that call, so the message is suspect. Before each call of a
+//! suspect, the guard increases a counter in the store, and afterwards resets it. So the counter
+//! says how many calls never ended. After three such calls, the message is rejected.
 //!
 //! Codes such as C-17 refer to `docs/how-it-works/rules.md`.
 

@@ -1,8 +1,7 @@
 //! Begins the transactions in a handler's database, and tracks that database's outages. While it is
 //! unavailable, the subscription receives nothing (T-4).
 //!
-//! A *binding* is one handler of a subscription. With `deduplicate`, each transaction inserts a
-//! *mark*: a row under the message's deduplication key, which records that the message was handled.
+//! With `deduplicate`, each transaction inserts a mark under the message's deduplication key.
 //!
 //! Codes such as T-4 refer to `docs/how-it-works/rules.md`.
 

@@ -1,8 +1,7 @@
 //! The keys by which duplicates are recognized (S-5): the message's id, or a header.
 //!
-//! A *mark* records that a message with such a key was handled. It is in the handler's database if
-//! there is one, and otherwise in the host's *store*. A *redrive* gives a dead letter to its
-//! handler again, under a new id.
+//! A key's mark is in the handler's database if there is one, and otherwise in the store. A
+//! redriven dead letter arrives under a new id.
 //!
 //! Codes such as S-5 refer to `docs/how-it-works/rules.md`.
 

@@ -1,9 +1,8 @@
 //! Detects batches that fail although each of their messages succeeds alone.
 //!
-//! After a batch fails, each of its messages runs *alone*, in a separate call. If they all succeed,
-//! the fault is in how the handler treats batches. Nothing is lost, but such a handler is called
-//! twice for each message. So the failure counts against a canary (a new version on trial). For the
-//! active version, the status shows it.
+//! After a batch fails, each of its messages runs alone. If they all succeed, the fault is in how
+//! the handler treats batches. Nothing is lost, but such a handler is called twice for each
+//! message. So the failure counts against a canary. For the active version, the status shows it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -1,7 +1,6 @@
 //! Decides whether an interrupted transaction is repeated, or counts as a failed call (T-3, T-4).
 //!
-//! A transaction is *interrupted* by a conflict with another one (a deadlock or a serialization
-//! failure), or by an outage of the database.
+//! `Interruption` in `pumphouse-contract` lists the causes.
 //!
 //! Codes such as T-3 refer to `docs/how-it-works/rules.md`.
 

@@ -1,19 +1,14 @@
-//! A *binding* connects one handler to a subscription. It decides what happens to a message, and
-//! leaves it to the *pump*, the subscription's receiving loop, to extend the lease and to tell the
-//! broker. Start at [`Binding::handle`].
+//! Decides what happens to a message for one handler, and leaves it to the pump to extend the lease
+//! and to tell the broker. Start at [`Binding::handle`].
 //!
-//! With `deduplicate`, a handled message leaves a *mark* under its key, and messages that find a
-//! mark get no call. If the handler has a database, the mark is written there, as a part of the
-//! call's transaction. Otherwise, it is written to the store after the call.
+//! With `deduplicate`, a handled message leaves a mark under its key, and messages that find a mark
+//! get no call. If the handler has a database, the mark is written there, as a part of the call's
+//! transaction. Otherwise, it is written to the store after the call.
 //!
 //! To avoid deadlocks, a message waits for resources in this order: its deduplication key, the
 //! concurrency limits, the rate limits, a database connection, the database's lock on its mark, a
 //! sandbox instance. It ends its transaction before it waits again for a resource earlier in that
 //! list.
-//!
-//! A *hold* is a time in which no call may start, at the handler's request. A *canary* is a new
-//! version on trial. The pump *recalls* a message to cancel its work, after a pause, a shutdown or
-//! a lost lease. The *store* is the host's own database.
 //!
 //! Rare paths are boxed so they don't enlarge every message's future.
 //!

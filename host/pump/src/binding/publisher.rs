@@ -1,8 +1,8 @@
 //! Publishes a handler's outgoing messages, and tracks the outages of their destinations.
 //!
 //! While a destination is unavailable, the subscription receives nothing (P-7). The exception is a
-//! *new* destination: one that has never worked, and that only a canary (a new version on trial)
-//! uses. A mistake in a canary must not stop the active version.
+//! *new* destination: one that has never worked, and that only a canary uses. A mistake in a canary
+//! must not stop the active version.
 //!
 //! Codes such as P-7 refer to `docs/how-it-works/rules.md`.
 

@@ -1,10 +1,9 @@
-//! Makes the requests of one handler of a subscription to the *store*, the host's own database, and
-//! retries them.
+//! Makes a binding's requests to the store, and retries them.
 //!
-//! The store has the *marks*, which record that a message was handled, and the locks that make
-//! duplicates wait. While it fails, a subscription that keeps its marks there receives nothing.
-//! Other subscriptions continue. Only their *suspect* messages wait: those that may have crashed a
-//! host (see `crash_guard.rs`), or that may have unsent messages (see `unsent.rs`).
+//! The store has the marks, and the locks that make duplicates wait. While it fails, a subscription
+//! that keeps its marks there receives nothing. Other subscriptions continue. Their messages wait
+//! only if they may have crashed a host (see `crash_guard.rs`), or may have unsent messages (see
+//! `unsent.rs`). This file treats both kinds as suspects.
 
 use std::pin::pin;
 use std::sync::{Arc, Weak};

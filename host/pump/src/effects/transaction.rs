@@ -71,7 +71,7 @@ impl OpenTransaction {
     /// a batch is rolled back, because its acks then mustn't count (B-4).
     ///
     /// `took` is the duration of the call. `stored` has the encoded outgoing messages for each of
-    /// the transaction's *marks*, the rows that record which messages were handled.
+    /// the transaction's marks.
     pub async fn end(
         mut self,
         report: &mut BatchReport,

@@ -1,10 +1,9 @@
-//! Extends *leases*: the times for which a broker hides delivered messages from other readers. Each
-//! lease is extended when half of it is over. That leaves time for further tries if the broker is
-//! briefly unavailable.
+//! Extends leases. Each lease is extended when half of it is over. That leaves time for further
+//! tries if the broker is briefly unavailable.
 //!
-//! Nearly all messages are *settled* (removed, or released for a later delivery) long before their
-//! first extension, and must not pay for a timer or a task. So new leases wait in one queue, and
-//! get their own task only when their first extension is due.
+//! Nearly all messages are settled long before their first extension, and must not pay for a timer
+//! or a task. So new leases wait in one queue, and get their own task only when their first
+//! extension is due.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,11 +1,9 @@
 //! The table that keeps the lease of every message that the host has received.
 //!
-//! A broker hides a delivered message from other readers until its lease ends. Pumps (the receiving
-//! loops of subscriptions) and the jobs that read dead letters insert each delivery here, and get a
+//! Pumps and the jobs that read dead letters insert each delivery here, and get a
 //! [`LeasedDelivery`]. Whatever the message waits for, the table extends its lease for as long as
-//! the broker allows. The `LeasedDelivery` is the handle that *settles* the delivery: it tells the
-//! broker to remove the message, or to *release* it for a later delivery. The last part of each
-//! lease, its *reserve*, is kept for that.
+//! the broker allows. The `LeasedDelivery` is the handle that settles the delivery, and each
+//! lease's reserve leaves time for that.
 //!
 //! `keeper.rs` extends the leases, and `settler.rs` sends settlements in batches.
 //!

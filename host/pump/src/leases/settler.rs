@@ -1,7 +1,6 @@
 //! Sends settlements to the broker in batches, and retries those that fail.
 //!
-//! A *settlement* tells the broker to remove a message, or to deliver it again later. A batch
-//! *lingers*: it waits briefly for more settlements (see `linger.rs`).
+//! A batch lingers for more settlements (see `linger.rs`).
 
 use std::collections::VecDeque;
 use std::sync::Arc;

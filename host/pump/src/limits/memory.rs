@@ -1,5 +1,4 @@
-//! Keeps the received messages of a *pump* (the receiving loop of one subscription) within its part
-//! of the host's memory. All sizes are bytes.
+//! Keeps the received messages of a pump within its part of the host's memory. All sizes are bytes.
 //!
 //! A broker doesn't say beforehand how large its messages are. So a receive asks for as many as fit
 //! if they are as large as the recent ones. If they turn out to be much larger, the source returns

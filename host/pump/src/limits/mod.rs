@@ -1,16 +1,14 @@
 //! The limits on the calls of a subscription: how many run concurrently, and how often one starts.
 //!
 //! A receive reserves a [`Slot`] for each message that it asks for, so that the message can start
-//! as soon as it arrives. A slot has one permit for each concurrency limit. Some of these limits
-//! are *shared* with other subscriptions: the tenant's and the handler's. A message that has to
-//! wait frees those permits, and acquires them again before its call. It still counts towards its
-//! own subscription's `concurrency`.
+//! as soon as it arrives. Some of the concurrency limits are *shared* with other subscriptions: the
+//! tenant's and the handler's. A message that has to wait frees its permits for those, and acquires
+//! them again before its call. It still counts towards its own subscription's `concurrency`.
 //!
 //! The shared limits count calls, not messages. So with `batch`, a receive doesn't reserve them.
 //! Instead, each batch gets a slot for its call.
 //!
-//! A *binding* is one handler of a subscription. A *redriven* message is a dead letter that is
-//! given to its handler again, without a receive.
+//! A redriven message arrives without a receive.
 
 pub(crate) mod concurrency;
 pub(crate) mod hold;
@@ -41,7 +39,8 @@ use crate::settings::{BindingSettings, Subscription};
 /// duplicates.
 const MIN_MESSAGES_WITHOUT_CALL: usize = 100;
 
-/// The right to process one message. Dropping it lets the next message start.
+/// The right to process one message: one permit for each concurrency limit. Dropping it lets the
+/// next message start.
 #[derive(Debug, Default)]
 pub(crate) struct Slot {
     /// A permit of the subscription's `concurrency`. `None` for a redriven message or a batch.

@@ -1,4 +1,4 @@
-//! A message in an *outbox*, which collects what a handler publishes during its call.
+//! A message in an outbox.
 
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
-//! The format in which a *mark* stores the outgoing messages of its call. A mark is the row in the
-//! handler's database which records that a message was handled. After a crash, the next delivery
-//! publishes the messages from there. The host's store keeps unsent messages in this format too.
+//! The format in which a mark in the handler's database stores the outgoing messages of its call.
+//! After a crash, the next delivery publishes the messages from there. The host's store keeps
+//! unsent messages in this format too.
 //!
 //! An empty list is stored as zero bytes. Otherwise, the first byte is the version, and the
 //! messages follow:

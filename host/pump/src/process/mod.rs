@@ -1,9 +1,4 @@
-//! Takes each received message to its *settlement*: the broker removes it, or *releases* it for a
-//! later delivery. Start at [`dispatch`], and read downwards.
-//!
-//! A *binding* is one handler of the subscription, and an *attempt* is its work on one delivery. A
-//! *slot* is a message's permits for the concurrency limits. A message is *recalled* if a pause, a
-//! shutdown or a lost lease cancels its work. To *drain* is to shut down without aborting calls.
+//! Takes each received message to its settlement. Start at [`dispatch`], and read downwards.
 //!
 //! The host may die at any point here. The message belongs to the broker until the broker confirms
 //! the settlement, and is delivered again when its lease ends.
@@ -71,7 +66,7 @@ pub(crate) fn dispatch(
     let guards = expected.into_iter().zip(counted);
 
     for ((delivery, slot), guards) in deliveries.into_iter().zip(slots).zip(guards) {
-        // Join the queue of its ordering key (its *lane*) now, because tasks start in any order.
+        // Join the lane of its ordering key now, because tasks start in any order.
         let place = context.enter_lane(&delivery.message);
         let leased = Arc::new(context.leases.insert(delivery));
 
@@ -216,7 +211,7 @@ impl Processor<'_> {
         is_removed
     }
 
-    /// Lets the binding decide. If a pause, a shutdown, a lost lease or a long outage *recalls* the
+    /// Lets the binding decide. If a pause, a shutdown, a lost lease or a long outage recalls the
     /// message first, decides to release it.
     async fn decide(&self, binding: &Binding, attempt: &mut Attempt<'_>) -> Decision {
         let began = self.context.now();

@@ -1,6 +1,5 @@
-//! The schedule of a message that goes to several *bindings* (handlers of one subscription): which
-//! of them are done, and when the others are due. The *store*, the host's own database, remembers
-//! it between deliveries (C-20).
+//! The schedule of a message that goes to several bindings: which of them are done, and when the
+//! others are due. The store remembers it between deliveries (C-20).
 //!
 //! A wait fails with `Recalled` if a shutdown or a lost lease cancels it.
 //!

@@ -1,10 +1,8 @@
 //! Reserves capacity before each receive, so that a subscription receives only what its handler can
 //! start now (C-18).
 //!
-//! The capacity for one message is a *slot*. It has a permit of the subscription's own
-//! `concurrency`, and *shared* permits of the limits that other subscriptions use too, such as the
-//! tenant's. A receive *lingers*: it waits briefly for more free slots, so that one request fetches
-//! more messages.
+//! A receive needs one slot for each message. It lingers for more free slots, so that one request
+//! fetches more messages.
 //!
 //! Codes such as C-18 refer to `docs/how-it-works/rules.md`.
 

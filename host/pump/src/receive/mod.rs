@@ -1,6 +1,5 @@
-//! Decides when a *pump* (the loop of one subscription) asks its broker for messages and for how
-//! many, and makes those requests. Each request first reserves a *slot* for each message: its
-//! permits for the concurrency limits.
+//! Decides when a pump asks its broker for messages and for how many, and makes those requests.
+//! Each request first reserves a slot for each message.
 //!
 //! If messages keep staying at the broker, because their removals or their dead letters fail,
 //! handling more of them would only cause repeats. The pump then slows down to *probes*: single
@@ -139,9 +138,8 @@ impl Receiver {
                 reservation.slots.truncate(1);
             }
 
-            // While we waited, a pause, a hold (a timed stop that a handler asks for) or an outage
-            // may have begun, the quota may be used up, or the pump may have slowed down. If so,
-            // start again.
+            // While we waited, a pause, a hold or an outage may have begun, the quota may be used
+            // up, or the pump may have slowed down. If so, start again.
             let may_receive = !pause.is_paused()
                 && !hold.is_active()
                 && !health.has_outage()

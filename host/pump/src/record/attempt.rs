@@ -1,5 +1,4 @@
-//! The record of one *attempt*: the work of one handler of a subscription on one delivery. The
-//! logs, metrics and traces about the attempt are made from it.
+//! The record of one attempt. The logs, metrics and traces about the attempt are made from it.
 //!
 //! Codes such as T-6 refer to `docs/how-it-works/rules.md`.
 
@@ -53,9 +52,8 @@ pub(crate) struct AttemptRecord<'a> {
     pub(crate) has_unpublished_commit: bool,
     /// The handler's messages that their destinations have confirmed.
     pub(crate) published: Vec<PublishedMessage>,
-    /// Whether the attempt was skipped because of a *mark* (the record of a handled message) that
-    /// may come from a different message with the same key, and not from an earlier delivery of
-    /// this one.
+    /// Whether the attempt was skipped because of a mark that may come from a different message
+    /// with the same key, and not from an earlier delivery of this one.
     pub(crate) mark_may_be_of_other_message: bool,
 }
 

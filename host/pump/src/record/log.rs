@@ -95,8 +95,7 @@ pub(crate) fn fault(fault: &Fault, times: u64, version: &dyn Version, span: impl
     }
 }
 
-/// Logs that a canary (a new version on trial) has failed a message, if the tenant's log rate
-/// allows it.
+/// Logs that a canary has failed a message, if the tenant's log rate allows it.
 pub(crate) fn canary_failed(
     failure: &CanaryFailure,
     fault: Option<FaultKind>,

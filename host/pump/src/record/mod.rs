@@ -1,17 +1,17 @@
 //! Tells operators what has happened to messages.
 //!
-//! An *attempt* is the work of one *binding* (a handler of a subscription) on one delivery, and has
-//! one [`AttemptRecord`]. The [`Recorder`] reports it, with the decision, to the metrics, the log,
-//! the trace, `pumphouse tail`, the binding's health, and the counts that the status shows. It
-//! reports in three separate steps, because during an outage hours can pass between them:
+//! Each attempt has one [`AttemptRecord`]. The [`Recorder`] reports it, with the decision, to the
+//! metrics, the log, the trace, `pumphouse tail`, the binding's health, and the counts that the
+//! status shows. It reports in three separate steps, because during an outage hours can pass
+//! between them:
 //!
 //! 1. [`Recorder::call_ended`]: the handler has answered or failed.
 //! 2. [`Recorder::attempt_ended`]: the binding has decided, and any dead letter has been sent.
 //! 3. [`Recorder::confirmed`]: the broker or the store has made the decision final.
 //!
 //! `subscription.rs` records what concerns no single handler, such as telling the broker to remove
-//! a message or to *release* it for a later delivery. Single requests, such as a commit or the
-//! publishing of a dead letter, are reported where they are made.
+//! or release a message. Single requests, such as a commit or the publishing of a dead letter, are
+//! reported where they are made.
 
 pub(crate) mod activity;
 pub(crate) mod attempt;
@@ -227,9 +227,8 @@ impl Recorder {
         self.activity.results.get(&self.name, self.subscription().clock.wall())
     }
 
-    /// Reports a call that will be repeated after a *hold*, a timed stop that the handler has asked
-    /// for. Sends the call to `tail` and the trace, and then clears it from the record. A hold can
-    /// be long, so the next call gets a new span.
+    /// Reports a call that will be repeated after a hold. Sends the call to `tail` and the trace,
+    /// and then clears it from the record. A hold can be long, so the next call gets a new span.
     pub(crate) fn retry_after_hold(&self, record: &mut AttemptRecord<'_>, decision: &Decision) {
         self.record_hold(record, record.call.as_ref().and_then(|it| it.report.hold));
         self.end_span(record, decision);
@@ -298,8 +297,7 @@ impl Recorder {
         record.call = None;
     }
 
-    /// Reports that a canary (a new version on trial) has failed a message, which now goes to the
-    /// active version.
+    /// Reports that a canary has failed a message, which now goes to the active version.
     pub(crate) fn retry_after_canary(
         &self,
         record: &AttemptRecord<'_>,

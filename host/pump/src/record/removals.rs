@@ -1,5 +1,5 @@
 //! Notices that messages can't be removed from their source. The status then shows the cause, and
-//! the *pump* (the subscription's receiving loop) slows down.
+//! the pump slows down.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;

@@ -1,5 +1,4 @@
-//! Records the events of a delivery that concern no single handler: its arrival, and its
-//! *settlement*, in which the broker removes the message or releases it for a later delivery.
+//! Records the events of a delivery that concern no single handler: its arrival and its settlement.
 //!
 //! Codes such as C-8 refer to `docs/how-it-works/rules.md`.
 

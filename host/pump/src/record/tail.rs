@@ -1,6 +1,5 @@
-//! Keeps the latest deliveries while `pumphouse tail` runs. The *pumps*, which run the
-//! subscriptions, never wait for a reader to catch up. If the buffer is full, the oldest record is
-//! dropped.
+//! Keeps the latest deliveries while `pumphouse tail` runs. The pumps never wait for a reader to
+//! catch up. If the buffer is full, the oldest record is dropped.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Tests what the status, `pumphouse tail` and the log show of a pump's work. Runs on paused time.
 //!
-//! A *copy* is a dead letter. The fake source delivers a message with the id `copy from NAME` as a
-//! dead letter of the source `NAME`. Its own name is `queue`.
+//! The fake source delivers a message with the id `copy from NAME` as a dead letter of the source
+//! `NAME`. Its own name is `queue`.
 //!
 //! A test whose name starts with `c_7` checks rule C-7 of `docs/how-it-works/rules.md`.
 

@@ -1,10 +1,6 @@
 //! Batches: when their calls start, and what faults, stops and canaries do to them. Runs on paused
 //! time. The conformance suite tests their outcomes on each broker.
 //!
-//! A message that gets a separate call runs *alone*. A *mark* records that a message was handled. A
-//! *canary* is a new version that gets a share of the messages. A *hold* is a time without calls
-//! that the handler asks for.
-//!
 //! A test whose name starts with `b_1` checks rule B-1 of `docs/how-it-works/rules.md`.
 
 use std::sync::atomic::{AtomicBool, Ordering};

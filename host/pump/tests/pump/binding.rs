@@ -1,5 +1,4 @@
-//! Tests redrives, which give a dead letter to its handler again, and which version of a handler
-//! gets a message. Runs on paused time.
+//! Tests redrives, and which version of a handler gets a message. Runs on paused time.
 //!
 //! A test whose name starts with `d_4` checks rule D-4 of `docs/how-it-works/rules.md`.
 

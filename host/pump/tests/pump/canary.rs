@@ -1,6 +1,5 @@
-//! Tests a handler with a *canary*: a new version that gets a share of the messages. If the canary
-//! doesn't acknowledge a message, the active ("current") version gets it in a *second call*. Runs
-//! on paused time.
+//! Tests a handler with a canary. If the canary doesn't acknowledge a message, the active
+//! ("current") version gets it in a *second call*. Runs on paused time.
 //!
 //! A test whose name starts with `t_8` checks rule T-8 of `docs/how-it-works/rules.md`.
 
@@ -272,8 +271,6 @@ async fn the_second_call_counts_towards_the_rate() {
     assert_eq!((setup.handler.calls(), setup.source.left()), (vec![("m0".to_owned(), 0)], 0));
 }
 
-/// A *suspect* is a message that was delivered more often than `max_deliveries`, and so may have
-/// crashed a host. A *redrive* gives a dead letter to its handler again.
 #[tokio::test(start_paused = true)]
 async fn retries_suspects_and_redrives_skip_the_canary() {
     for hold in [None, Some(Duration::from_secs(1))] {

@@ -1,8 +1,6 @@
 //! A subscription receives only what its handler, its tenant and the rate limit allow (C-18).
 //!
-//! A *slot* is a permit to process one message within a concurrency limit. *Room* is the number of
-//! further calls that the sandbox can run. A message that goes back to its source without a call
-//! *costs a delivery*, because the broker counts it.
+//! "Room" is explained at `wait_for_room` in `src/receive/capacity.rs`.
 //!
 //! Codes such as C-18 (`c_18` in a test's name) refer to `docs/how-it-works/rules.md`.
 

@@ -1,9 +1,7 @@
 //! Checks the table of crash points in `docs/how-it-works/delivery.md`. Handlers, commits and
 //! publishes fail at random, hosts are killed at random times, and then all messages are redriven.
 //!
-//! Each message stands for a *transfer*, whose call writes one row and publishes three messages
-//! (see `common/ledger.rs`). To *redrive* a message is to give it to its handler again. A *mark*
-//! records that it was handled.
+//! The call for each transfer writes one row and publishes three messages (see `common/ledger.rs`).
 //!
 //! Codes such as P-7 refer to `docs/how-it-works/rules.md`.
 
@@ -123,8 +121,8 @@ impl World {
         }
     }
 
-    /// Whether this case has enough failed publishes for a canary (a new version on trial) to give
-    /// up after its commit. It gives up after six tries at a destination that has never worked.
+    /// Whether this case has enough failed publishes for a canary to give up after its commit. It
+    /// gives up after six tries at a destination that has never worked.
     fn may_fail_a_canary(&self) -> bool {
         let publishes = self.case.publishes.iter();
         let outages = publishes.filter(|it| !matches!(it, Publish::Confirmed | Publish::Refused));

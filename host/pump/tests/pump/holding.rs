@@ -1,6 +1,5 @@
-//! Tests *holds*: a handler asks its subscription to start no calls for a while. A message that is
-//! deferred together with a hold is retried for *free*, without counting towards `max_deliveries`.
-//! Runs on paused time.
+//! Tests holds. A message that is deferred together with a hold is retried for *free*, without
+//! counting towards `max_deliveries`. Runs on paused time.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -1,6 +1,5 @@
 //! Tests `LeaseTable`, which extends the leases of received messages, in the way that a job on dead
-//! letters uses it. Such a job keeps many deliveries, and *settles* (removes or releases) them
-//! together.
+//! letters uses it. Such a job keeps many deliveries, and settles them together.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,7 @@
 //! Tests the leases of long calls, and the start of the retry window. Runs on paused time.
 //!
-//! A *lease* is the time for which the broker hides a delivered message from other readers. Its
-//! last 5 s are the *reserve*, which is kept for removing or releasing the message. `m#1` is the
-//! fake source's receipt for the first delivery of `m`.
+//! Each lease here has a reserve of 5 s. `m#1` is the fake source's receipt for the first delivery
+//! of `m`.
 //!
 //! A test whose name starts with `s_6` checks rule S-6 of `docs/how-it-works/rules.md`.
 
@@ -171,8 +170,7 @@ async fn no_extension_overlaps_or_follows_a_release() {
 
 /// The lease lasts 12 s, and can't be extended during the outage. Its reserve begins at 7 s, and
 /// the host gives it up at 9 s. The test has two cases. In the first, a call ends at 8 s, and its
-/// ack must be ignored. In the second, a hold (a time without calls) ends at 8 s, and no new call
-/// may start.
+/// ack must be ignored. In the second, a hold ends at 8 s, and no new call may start.
 #[tokio::test(start_paused = true)]
 async fn no_call_starts_or_ends_while_its_lease_is_about_to_be_lost() {
     let late = Duration::from_secs(8);

@@ -1,7 +1,6 @@
 //! Receives and settlements share requests, unless that would slow the handler down.
 //!
-//! A *settlement* removes a message from its source, or releases it. A *slot* is one unit of
-//! `concurrency`. A *batch* here is the messages of one request to the broker.
+//! A *batch* here is the messages of one request to the broker.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

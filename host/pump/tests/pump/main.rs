@@ -1,5 +1,7 @@
-//! Tests the pump, which receives a subscription's messages and calls its handlers. The tests run
-//! on Tokio's paused time, with fakes that fail on demand.
+//! Tests the pump. The tests run on Tokio's paused time, with fakes that fail on demand.
+//!
+//! A message that is released without a call *costs* or *loses* a delivery, because the broker
+//! counts it.
 
 #![allow(clippy::indexing_slicing, clippy::unwrap_used, reason = "a test fails by panicking")]
 

@@ -1,6 +1,5 @@
 //! A property test: whatever handlers answer and brokers refuse, a message is removed only after
-//! each of its handlers has acknowledged it, or has rejected it and the *copy* (its dead letter) is
-//! confirmed.
+//! each of its handlers has acknowledged it, or has rejected it and its dead letter is confirmed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};

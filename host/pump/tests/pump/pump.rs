@@ -1,9 +1,5 @@
-//! Tests the basics of the *pump*, the loop that runs one subscription: order, retries, rejections
-//! and shutdown. Runs with fakes, on paused time.
-//!
-//! To *settle* a message is to remove it, or to *release* it for a later delivery. A message that
-//! is released without a call *loses a delivery*, because the broker counts it. A *copy* is a dead
-//! letter. The *budget* is `max_deliveries`.
+//! Tests the basics of the pump: order, retries, rejections and shutdown. Runs with fakes, on
+//! paused time.
 //!
 //! Codes such as C-5 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 

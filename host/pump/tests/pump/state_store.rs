@@ -1,9 +1,7 @@
 //! Tests deduplication (S-5) and the crash guard (C-17), also while the host's store fails.
 //!
-//! Deduplication locks a message's key during its call, and then writes a *mark*, which records
-//! that the message was handled. The fake store calls its locks `leases`. The *crash guard* counts
-//! the unfinished calls of *suspect* messages: those that were delivered more often than
-//! `max_deliveries`, and so may have crashed a host.
+//! Deduplication locks a message's key during its call, and then writes a mark. The fake store
+//! calls its locks `leases`. The crash guard counts the unfinished calls of suspect messages.
 //!
 //! Codes such as S-5 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 

@@ -3,7 +3,7 @@
 //! part can fail on demand.
 //!
 //! Each incoming message stands for a bank *transfer*, which must be applied once. The transfer's
-//! name is the message's id. A *mark* is the row which records that a message was handled.
+//! name is the message's id.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};

@@ -1,5 +1,4 @@
-//! Fakes for everything that a *pump*, the loop that runs one subscription, talks to. They can fail
-//! on demand, which real brokers can't.
+//! Fakes for everything that a pump talks to. They can fail on demand, which real brokers can't.
 #![allow(
     dead_code,
     unused_imports,
@@ -46,7 +45,7 @@ pub struct FakeHandler {
     pub behaviour: Arc<Behaviour>,
     /// The message id and the delivery count of each call.
     pub calls: Arc<Mutex<Vec<(String, u32)>>>,
-    /// The *hold* that the handler asks for with each deferral: a time in which no call may start.
+    /// The hold that the handler asks for with each deferral.
     pub hold: Option<Duration>,
     /// The wait for a processor that each call reports.
     pub waited: Duration,

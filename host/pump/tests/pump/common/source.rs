@@ -7,8 +7,6 @@
 //! - `copy from NAME` has the headers of a dead letter from the source `NAME`.
 //! - `KIND no. 1` has the header `type` with the value `KIND`.
 //! - `TEXT as bytes` has the binary header `bytes` with the value `TEXT`.
-//!
-//! To *settle* a delivery is to remove its message, or to release it for a later delivery.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};

@@ -1,8 +1,7 @@
 //! Tests deduplication by a header. The fake source gives the message `k no. 1` the header `type`
 //! with the value `k`, which is the deduplication key here.
 //!
-//! Each call publishes three messages, whose *identities* are their `idempotency-key` headers. A
-//! *mark* records that a key was handled. A *redrive* gives a dead letter to its handler again.
+//! Each call publishes three messages, whose `idempotency-key` headers show their identities.
 //!
 //! A test whose name starts with `p_3` checks rule P-3 of `docs/how-it-works/rules.md`.
 
