@@ -1,6 +1,4 @@
 //! What subscriptions do with their messages, for `pumphouse status` and `pumphouse tail`.
-//!
-//! A *binding* is one handler of a subscription.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Batches: calls that have several messages (B-1 to B-8).
 //!
-//! A message that gets a separate call runs *alone*. To the sandbox, that is a batch of one.
+//! To the sandbox, a message that runs alone is a batch of one.
 //!
 //! Codes such as B-1 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
@@ -74,9 +74,8 @@ impl BatchReport {
         self.result.is_err() || self.outcomes().iter().any(Outcome::is_deferral)
     }
 
-    /// Whether the handler has deferred every message and asked for a *hold*, a time in which its
-    /// subscription starts no calls. The cause is then outside the messages, for example an
-    /// overloaded service.
+    /// Whether the handler has deferred every message and asked for a hold. The cause is then
+    /// outside the messages, for example an overloaded service.
     #[must_use]
     pub fn defers_all_for_hold(&self) -> bool {
         self.hold.is_some()

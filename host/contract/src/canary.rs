@@ -1,5 +1,4 @@
-//! A canary: a new version that gets a share of a handler's messages before it replaces the current
-//! one.
+//! The rules for a handler's canary.
 //!
 //! If the canary doesn't acknowledge a message, its answer is ignored, and the active version gets
 //! the message in the same delivery. [`is_chosen`] selects the canary's messages, and [`verdict`]

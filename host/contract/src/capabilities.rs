@@ -29,18 +29,16 @@ pub struct Capabilities {
     pub system: &'static str,
     /// The maximum number of messages in one receive.
     pub receive_batch: usize,
-    /// The maximum number of messages that one request can *settle*: remove or release.
+    /// The maximum number of messages that one request can settle.
     pub settle_batch: usize,
     /// The maximum wait of one receive.
     pub max_wait: Duration,
-    /// The maximum delay of a *release*, which returns a message to its source for a later
-    /// delivery.
+    /// The maximum delay of a release.
     pub max_delay: Duration,
     /// Whether `max_delay` is measured from the receive instead of from the release, as on SQS.
     /// After a call of 5 s, the longest possible delay is then 5 s shorter.
     pub delay_counts_from_receive: bool,
-    /// The maximum *lease*: the time for which the broker hides a delivered message from other
-    /// readers.
+    /// The maximum lease.
     pub max_lease: Duration,
     /// Whether `Source::extend` can extend a lease without raising the delivery count. If not, a
     /// received message can wait only briefly before its lease is too short for a call. The host

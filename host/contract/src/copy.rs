@@ -1,9 +1,7 @@
 //! Dead letters, and the headers that the host reserves for them (C-7, C-11).
 //!
-//! When a message is rejected, the host publishes a *copy* of it, the dead letter, and then removes
-//! the *original*. The copy has extra headers, the *rejection metadata*, which say why and where
-//! the original was rejected. To *redrive* a dead letter is to give it to its handler again. A
-//! *sink* is the code that publishes to one broker's queue or topic.
+//! When a message is rejected, the host publishes a copy of it with [`RejectionMetadata`], and then
+//! removes the original.
 //!
 //! Codes such as C-7 refer to `docs/how-it-works/rules.md`.
 
@@ -129,8 +127,10 @@ impl CauseCode {
     }
 }
 
-/// The rejection metadata of a copy. A sink writes one header for each field, or packs several
-/// fields into one header if its broker allows only a few.
+/// The extra headers of a copy, which say why and where the original was rejected.
+///
+/// A sink writes one header for each field, or packs several fields into one header if its broker
+/// allows only a few.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RejectionMetadata {
     /// `originalTopic`.

@@ -1,4 +1,4 @@
-//! Tests of `copy.rs`. A *copy* is the dead letter that the host makes of a rejected message.
+//! Tests of `copy.rs`.
 //!
 //! Codes such as C-7 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 

@@ -1,8 +1,7 @@
 //! How a redrive or a discard ends for one dead letter.
 //!
-//! To *redrive* a dead letter is to give it to its handler again, or to publish it to its source.
-//! To *discard* it is to delete it. A *job* does either for the dead letters that a user has
-//! selected.
+//! A job redrives or discards the dead letters that a user has selected. A redrive calls the
+//! handler, or publishes to the source. A discard deletes the dead letter.
 //!
 //! Codes such as D-7 refer to `docs/how-it-works/rules.md`.
 

@@ -2,10 +2,6 @@
 //!
 //! Both are pure functions. Callers pass the message's age and a random number.
 //!
-//! The host *releases* a message by returning it to its source, for a later delivery. It *rejects*
-//! one by publishing a *copy*, the dead letter, and removing the original. A *fault* is a call that
-//! ended without an answer. The *budget* is the setting `max_deliveries`.
-//!
 //! Codes such as C-17 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use std::fmt;

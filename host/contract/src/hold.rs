@@ -1,5 +1,4 @@
-//! Holds: a handler asks its subscription to start no calls for a while, for example because a
-//! service is overloaded.
+//! The rules for holds.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The workers: confined processes that run the handlers of one tenant each.
+//! The types that describe the workers and their confinement.
 
 use std::fmt;
 

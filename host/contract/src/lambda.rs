@@ -1,5 +1,5 @@
 //! Extra data for handlers that were written as AWS Lambda functions. Such a function gets its
-//! message inside an SQS or SNS *event*, which has more fields than our own messages.
+//! message inside an SQS or SNS event, which has more fields than our own messages.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,8 +1,4 @@
-//! The lease of a delivery: the time during which the broker doesn't deliver the message to anyone
-//! else.
-//!
-//! To *settle* a delivery is to tell the broker to remove the message, or to deliver it again
-//! later.
+//! The lease of a delivery, and the time limits that it is made of.
 
 use std::time::Duration;
 

@@ -1,9 +1,8 @@
 //! The delivery contract: the rules that every broker, pump and handler of Pumphouse follows.
 //!
 //! This crate knows no broker, no WebAssembly and no async runtime. The pure functions [`admit`]
-//! and [`decide()`] decide what happens to a message. A *pump* is the loop that receives the
-//! messages of one subscription and calls its handlers. The [`ports`] are the traits that connect
-//! it to everything else.
+//! and [`decide()`] decide what happens to a message. The [`ports`] are the traits that connect a
+//! pump to everything else.
 //!
 //! Each of these layers imports only from those below it:
 //!
@@ -13,6 +12,11 @@
 //!
 //! The other modules have types that several crates share. They are here so that those crates
 //! needn't depend on each other.
+//!
+//! Most words are in `docs/reference/glossary.md` and `ARCHITECTURE.md`. In addition, a dead letter
+//! is also called a *copy*, and the message that was rejected is its *original*. Other words are
+//! defined at their types: [`Count`], [`Budget`], [`RejectionMetadata`], and `Sink`, `Outbox`,
+//! `Depth` and `Settlement` in [`ports`].
 //!
 //! # Example
 //!

@@ -1,7 +1,6 @@
 //! Limits the memory of the messages that all subscriptions have received or read ahead.
 //!
-//! A *holder* is anything that keeps messages in memory, such as a subscription's receiving loop
-//! (its *pump*). Each holder may use half of what the other holders leave free. For example, if the
+//! Each [`MessageHolder`] may use half of what the other holders leave free. For example, if the
 //! capacity is 100 MB and the others use 60 MB, the holder's limit is 20 MB. So the holders
 //! together stay within the capacity, however many there are.
 //!
@@ -76,7 +75,9 @@ impl MessageMemory {
     }
 }
 
-/// Counts the messages of one holder, until it is dropped. The holder must keep to its
+/// Counts the messages of one holder, until it is dropped.
+///
+/// A holder is anything that keeps messages in memory, such as a pump. The holder must keep to its
 /// [limit](Self::limit) itself, by receiving less. The default has no limit.
 #[derive(Debug)]
 pub struct MessageHolder {

@@ -1,8 +1,4 @@
-//! The events that become metrics. They come from a *pump*, the loop that receives the messages of
-//! one subscription and calls its handlers.
-//!
-//! To *settle* a message is to remove it from its source, or to *release* it for a later delivery.
-//! A *copy* is the dead letter of a rejected message.
+//! The events that become metrics. They come from a pump.
 //!
 //! Codes such as T-3 refer to `docs/how-it-works/rules.md`.
 

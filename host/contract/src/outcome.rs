@@ -103,8 +103,8 @@ pub struct Fault {
     pub kind: FaultKind,
     /// Explains the fault to the handler's author in one or two sentences.
     pub detail: String,
-    /// The function names of the *guest* (the handler's code in the sandbox), innermost first, or
-    /// the stack trace that came with its error. May be empty.
+    /// The function names of the guest, innermost first, or the stack trace that came with its
+    /// error. May be empty.
     pub backtrace: Vec<String>,
     /// The last lines that the handler logged or printed.
     pub last_logs: Vec<String>,
@@ -287,8 +287,7 @@ pub struct CallReport<T = Outcome> {
     pub waited: Duration,
     /// The last lines that the handler logged or printed. Empty if its logging is off.
     pub output: Vec<String>,
-    /// The *hold* that the handler has asked for: the time in which its subscription starts no
-    /// calls. It is within the limits of [`crate::hold`].
+    /// The hold that the handler has asked for. It is within the limits of [`crate::hold`].
     pub hold: Option<Duration>,
     /// Whether the host ended the call early, because its tenant lacked memory or connections. The
     /// same call may succeed later. In such a report, the fault is `Starved`, and

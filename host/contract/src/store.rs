@@ -1,8 +1,6 @@
 //! The part of the store that the delivery rules need: locks, marks and unfinished calls.
 //!
-//! The *store* is the database in which hosts keep their own data. A *mark* records that a message
-//! was handled, so that its duplicates are skipped. A call is *unfinished* if the host died during
-//! it.
+//! A call is *unfinished* if the host died during it.
 //!
 //! The crate `pumphouse-store` has the other parts. All times come from the store's clock, never
 //! from a host's.

@@ -1,7 +1,4 @@
 //! The traits and types through which the admin API inspects and controls a running host.
-//!
-//! A *pump* is the loop that receives the messages of one subscription. A *binding* is one handler
-//! of a subscription.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

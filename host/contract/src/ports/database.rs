@@ -3,9 +3,8 @@
 //! Values are in PostgreSQL's text format, which can represent every value exactly. The SDK inside
 //! the handler converts them, so the host needn't know any SQL types.
 //!
-//! With `deduplicate`, a transaction also inserts a *mark*: a row which records that its message
-//! was handled, and which stores the messages that the call publishes. The host's *store* is
-//! another database, with the host's own data.
+//! With `deduplicate`, a transaction also inserts a [`Mark`], which stores the messages that the
+//! call publishes. This database is separate from the store.
 //!
 //! Codes such as T-1 refer to `docs/how-it-works/rules.md`.
 

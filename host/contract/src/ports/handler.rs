@@ -1,9 +1,8 @@
 //! The traits through which the host calls a handler. The sandbox implements them. Their caller is
-//! usually a *pump*, the loop that receives the messages of one subscription.
+//! usually a pump.
 //!
-//! A `Handler` returns its current `Version`. A version waits for a free *instance*, a copy of its
-//! component in memory, and returns a `Call`, which runs one `Batch` of messages. A *tenant* is the
-//! team or customer that owns the handler.
+//! A `Handler` returns its current `Version`. A version waits for a free instance, and returns a
+//! `Call`, which runs one `Batch` of messages.
 //!
 //! Codes such as C-18 refer to `docs/how-it-works/rules.md`.
 
@@ -47,7 +46,7 @@ pub struct Invocation {
 /// The messages of one call, in their order. There is at least one.
 ///
 /// They come from one subscription, and share their transaction and their span. Each has a separate
-/// *outbox*, which collects what the handler publishes for that message.
+/// [`Outbox`].
 #[derive(Debug, Clone)]
 pub struct Batch {
     first: Invocation,
@@ -326,7 +325,7 @@ where
     }
 }
 
-/// A *canary* on one host: a new version on trial, which gets a share of the handler's messages.
+/// A canary on one host.
 pub struct RunningCanary {
     /// The new version, with the current secrets.
     pub version: Arc<dyn Version>,

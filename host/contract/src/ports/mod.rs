@@ -1,11 +1,10 @@
 //! The traits that connect the crates.
 //!
-//! A *pump*, the loop that runs one subscription, receives from a [`Source`], calls a [`Handler`],
-//! and publishes dead letters to a [`Sink`]. It remembers handled messages in a [`KeyStore`], and
-//! reports events to an [`Observer`]. During a call, the handler adds messages to an [`Outbox`] and
-//! runs statements in a [`Transaction`] of its [`Database`]. The sandbox gets a handler's AWS keys
-//! from an [`Sts`], and its Google tokens from a [`GoogleIam`]. A [`Tracer`] records all of that as
-//! spans.
+//! A pump receives from a [`Source`], calls a [`Handler`], and publishes dead letters to a
+//! [`Sink`]. It remembers handled messages in a [`KeyStore`], and reports events to an
+//! [`Observer`]. During a call, the handler adds messages to an [`Outbox`] and runs statements in a
+//! [`Transaction`] of its [`Database`]. The sandbox gets a handler's AWS keys from an [`Sts`], and
+//! its Google tokens from a [`GoogleIam`]. A [`Tracer`] records all of that as spans.
 //!
 //! The admin API reaches a running host through [`Subscriptions`], [`Handlers`], [`Tenants`],
 //! [`Queues`], [`Deliveries`] and [`EffectiveLimits`].

@@ -1,5 +1,5 @@
 //! The trait that each broker implements to publish messages: dead letters, and those that handlers
-//! send. A *sink* publishes to one queue or topic, its *destination*.
+//! send.
 //!
 //! Codes such as S-7 refer to `docs/how-it-works/rules.md`.
 

@@ -1,8 +1,4 @@
-//! The trait that each broker implements to deliver messages. Its user is a *pump*, the loop that
-//! runs one subscription.
-//!
-//! A broker hides a delivered message from other readers for a limited time, its *lease*. The pump
-//! then *settles* the delivery: it removes the message, or *releases* it for a later delivery.
+//! The trait that each broker implements to deliver messages. Its user is a pump.
 //!
 //! Codes such as C-11 refer to `docs/how-it-works/rules.md`.
 
@@ -180,8 +176,7 @@ pub trait Source: Send + Sync {
     }
 
     /// Decodes a rejected message again, with this source's current settings, before the message is
-    /// redriven (given to its handler again). `None` if no setting affects how this source decodes
-    /// messages.
+    /// redriven. `None` if no setting affects how this source decodes messages.
     fn decode_again(&self, _message: &Message) -> Option<Result<Message, TextError>> {
         None
     }

@@ -62,8 +62,7 @@ pub trait ProcessSpan: ParentSpan {
 /// Why one delivery calls its handler again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RetryCause {
-    /// A canary (a new version on trial) didn't acknowledge the message, so the active version gets
-    /// it.
+    /// A canary didn't acknowledge the message, so the active version gets it.
     Canary,
     /// The transaction conflicted with another one.
     Conflict,

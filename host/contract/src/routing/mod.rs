@@ -1,9 +1,8 @@
 //! Several handlers for one subscription (C-20).
 //!
-//! A binding is one handler of a subscription. Its [`MessageCondition`] says which messages it
-//! gets. If several bindings get a message, each has a [`BindingState`], and [`combine`] turns
-//! their states into one action for the broker: remove the message, or release it for a later
-//! delivery.
+//! A binding's [`MessageCondition`] says which messages it gets. If several bindings get a message,
+//! each has a [`BindingState`], and [`combine`] turns their states into one action for the broker:
+//! remove the message, or release it.
 //!
 //! Codes such as C-20 refer to `docs/how-it-works/rules.md`.
 

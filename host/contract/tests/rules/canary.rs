@@ -1,5 +1,4 @@
-//! Tests which messages a canary gets, and how it is judged. A *canary* is a new version of a
-//! handler that gets a percentage of the messages, as a trial.
+//! Tests which messages a canary gets, and how it is judged.
 
 use std::time::Duration;
 
