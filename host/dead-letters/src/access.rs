@@ -1,5 +1,5 @@
 //! Stops a tenant's dead-letter job if the tenant loses access while the job runs: its API token is
-//! revoked, or one of the job's destinations (dead-letter queues) is no longer the tenant's alone.
+//! revoked, or one of the job's destinations is no longer the tenant's alone.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! The trait through which dead-letter jobs learn about the host's configuration and reach its
-//! brokers. The runtime implements it. A *destination* is a queue or topic with dead letters.
+//! brokers. The runtime implements it.
 
 use std::future::ready;
 use std::sync::Arc;

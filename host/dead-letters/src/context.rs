@@ -1,9 +1,4 @@
 //! The state that all dead-letter jobs and queries of a host share, with their common lookups.
-//!
-//! A *destination* is a queue or topic with dead letters. The store's *index* has an *entry* for
-//! each dead letter that a host has seen, usually with a copy of the message. A job reads through a
-//! destination in a *pass*. A dead letter is *missing* if the index has it, but a pass didn't find
-//! it.
 
 use std::collections::{HashMap, HashSet};
 use std::error::Error;
@@ -131,8 +126,8 @@ impl Context {
         depths: &Depths,
     ) -> Vec<DestinationInfo> {
         // In two cases, no destination outside `with_matches` can match. A filter for missing dead
-        // letters selects only from the index. And a group (dead letters with the same cause) never
-        // spans destinations, so one match shows where all of them are.
+        // letters selects only from the index. And a group never spans destinations, so one match
+        // shows where all of them are.
         let is_located = filter.missing || (filter.group.is_some() && !with_matches.is_empty());
         let may_match = |subscription: &String| {
             let has_handler =

@@ -1,5 +1,5 @@
-//! Reports the *depth* of a dead-letter queue: the number of its messages and the age of the
-//! oldest. Where the broker doesn't report them, they come from the store's index of dead letters.
+//! Reports the depth of a dead-letter queue. Where the broker doesn't report it, it comes from the
+//! store's index of dead letters.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -17,8 +17,7 @@ const DUPLICATE: &str = "a message with the same `deduplicate.key` has been hand
 const UNKNOWN_ID: &str = "no dead letter with this id was found; it may already have been \
     redriven or discarded, or another reader may hold it";
 
-/// One redrive, discard or scan (which only refreshes the index of dead letters). The job reads
-/// each dead-letter queue in a separate *pass*, and all its passes share this value.
+/// One redrive, discard or scan. All its passes share this value.
 pub(crate) struct Job {
     pub(crate) request: JobRequest,
     pub(crate) started_at: Timestamp,

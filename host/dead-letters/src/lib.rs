@@ -1,13 +1,12 @@
 //! Lists, redrives and discards dead letters. Codes such as D-1 in this crate refer to the rules in
 //! `docs/how-it-works/rules.md`.
 //!
-//! A *dead letter* is a message in a rejection *destination*, which is a queue or a topic. The
-//! store keeps an *index* with an *entry* for each dead letter that a host saw. Lists come from the
-//! index.
+//! In this crate, a destination is always one with dead letters. Lists come from the index, which
+//! has an entry for each dead letter that a host saw. `Entry` and `EntryState` in
+//! `pumphouse_store::dead_letters` describe an entry, and say when it is resolved or missing.
 //!
-//! A *job* is a redrive, a discard or a *scan*. A scan only refreshes the index. The command
-//! `export` runs a scan, and then prints the index. A job reads through each destination in a
-//! *pass*.
+//! A job that only refreshes the index is a *scan*. The command `export` runs a scan, and then
+//! prints the index. A job works in passes: see `Pass` in `pass/mod.rs`.
 //!
 //! ```
 //! use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Lets only one dead-letter job at a time read a destination (a dead-letter queue), across all
-//! hosts. A job leases the messages that it reads, so two jobs would hide messages from each other.
+//! Lets only one dead-letter job at a time read a destination, across all hosts. A job leases the
+//! messages that it reads, so two jobs would hide messages from each other.
 //!
 //! Jobs take turns. While a job waits for the destination's lock, it holds a second lock, `next`.
 //! The reading job checks `next` to learn that another job waits. A job must also get `next` before

@@ -1,7 +1,7 @@
 //! Checks whether a dead letter really belongs to the tenant that its metadata names (D-3).
 //!
-//! The metadata is in the message's headers. If several tenants share a destination (a dead-letter
-//! queue), and a broker moves messages there unchanged, a sender can forge those headers.
+//! The metadata is in the message's headers. If several tenants share a destination, and a broker
+//! moves messages there unchanged, a sender can forge those headers.
 
 use pumphouse_contract::TextError;
 use pumphouse_store::dead_letters::{DeadLetter, Entry, Filter};
@@ -45,8 +45,7 @@ impl<'a> OwnerCheck<'a> {
         filter: &Filter,
         entry: &Entry,
     ) -> Result<(), TextError> {
-        // A group (dead letters with the same cause) belongs to one handler, so it names an owner
-        // too.
+        // A group belongs to one handler, so it names an owner too.
         let owners = [&filter.subscription, &filter.handler, &filter.group];
         let is_by_owner = filter.ids.is_none() && owners.into_iter().any(Option::is_some);
         if !is_by_owner || entry.subscription.is_none() || !self.destination.has_several_tenants {

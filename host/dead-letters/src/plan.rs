@@ -1,5 +1,5 @@
-//! Plans a dead-letter job: which destinations (dead-letter queues) it must read, and which dead
-//! letters it selects there. The plan is based on the store's index of known dead letters.
+//! Plans a dead-letter job: which destinations it must read, and which dead letters it selects
+//! there. The plan is based on the store's index of known dead letters.
 
 use std::collections::{HashMap, HashSet};
 
@@ -31,8 +31,7 @@ impl<'a> Plan<'a> {
         let selection =
             |known_ids| Selection { request, started_at, dated_ahead, known_ids, found };
         if request.is_scan() && filter.missing {
-            // A missing dead letter is one that only the index still has, so there is nothing to
-            // read.
+            // Only the index still has the missing dead letters, so there is nothing to read.
             return Ok(Self { selection: selection(HashSet::new()), destinations: Vec::new() });
         }
 

@@ -1,6 +1,5 @@
-//! Answers requests for a summary or a list of dead letters. The answers come from the store's
-//! *index*, which has an *entry* for each dead letter that a host has seen. A summary also asks the
-//! brokers for the *depth* (the number of messages) of each dead-letter queue, or *destination*.
+//! Answers requests for a summary or a list of dead letters. The answers come from the index. A
+//! summary also asks the brokers for the depth of each destination.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;

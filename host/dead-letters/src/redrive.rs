@@ -1,9 +1,7 @@
 //! Hands one dead letter back to the subscription that rejected it. It either calls the handler
 //! (`--via handler`), or publishes the message to the subscription's source (`--via source`).
 //!
-//! A *destination* is a dead-letter queue. A *pump* runs one subscription, and a *binding* is one
-//! of its handlers. A *mark* records that a handler has handled a message, so that a repeat is
-//! skipped. Codes such as D-1 refer to `docs/how-it-works/rules.md`.
+//! Codes such as D-1 refer to `docs/how-it-works/rules.md`.
 //!
 //! Each error here tells the operator why the dead letter stays in its destination.
 

@@ -1,10 +1,5 @@
 //! Tracks what a pass has seen, and what it still has to do. There is no I/O and no clock here.
 //!
-//! A *pass* is one job's read through one *destination*, which is a queue with dead letters. The
-//! job *selects* the dead letters that it must redrive or discard; a *scan* selects none. The
-//! store's *index* has an *entry* for each dead letter that a host has seen. A *leftover* is a dead
-//! letter that an earlier job has redriven or discarded, but failed to remove.
-//!
 //! The pass calls the `add_` methods and [`Checklist::finish`] to record events. The other methods
 //! say what to do next.
 //!
@@ -27,9 +22,8 @@ use super::coverage::Coverage;
 use super::gap::{Gap, InitialDepth};
 use crate::selection::Selection;
 
-/// The maximum number of dead letters in a *round*, whose members are processed concurrently. A
-/// crash can interrupt a whole round, so this is also the most dead letters that may then be
-/// redriven twice.
+/// The maximum number of dead letters in a round. A crash can interrupt a whole round, so this is
+/// also the most dead letters that may then be redriven twice.
 const MAX_ROUND_SIZE: usize = 32;
 
 /// Roughly the bytes that a pass keeps for each entry of the index, in addition to its ordering key.

@@ -1,12 +1,11 @@
-//! Tests the decisions of a pass, which is one job's read through a dead-letter queue. Each case is
-//! one line: a job, the entries of the store's index, what the broker delivers, and the outcome.
+//! Tests the decisions of a pass. Each case is one line: a job, the entries of the store's index,
+//! what the broker delivers, and the outcome.
 //!
 //! A dead letter is written as its id, such as `k1`, `k2` or `3`. The digit is the time of its
 //! rejection, and a letter before the digit is its ordering key. Jobs start at time 5. A suffix
 //! gives the state in the index:
-//! - `!` is resolved: an earlier job has redriven or discarded it, but not removed it (a
-//!   *leftover*).
-//! - `?` is missing: an earlier job didn't find it in the queue.
+//! - `!` is resolved, so the dead letter is a leftover.
+//! - `?` is missing.
 //!
 //! A prefix such as `d_1` in a test's name is a rule in `docs/how-it-works/rules.md`.
 

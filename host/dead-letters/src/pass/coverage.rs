@@ -1,10 +1,9 @@
-//! Tracks which messages a pass has seen, and which it can't have seen. A *pass* is one job's read
-//! through a *destination* (a dead-letter queue). The store's *index* lists the dead letters that
-//! the pass expects to find there.
+//! Tracks which messages a pass has seen, and which it can't have seen. The index lists the dead
+//! letters that the pass expects to find.
 //!
 //! An ordered destination delivers a message only after the earlier ones with its key are removed.
-//! So a dead letter that the index knows and the broker doesn't deliver is either *blocked* by a
-//! message that the pass has leased, or *overdue*.
+//! So a dead letter that the index knows and the broker doesn't deliver is either blocked by a
+//! message that the pass has leased, or overdue.
 
 use std::collections::{HashMap, HashSet};
 

@@ -1,8 +1,7 @@
-//! A *gap* is a reason to doubt that a pass (one job's read through a dead-letter queue, the
-//! *destination*) has seen every dead letter that the job selects. A gap fails the job, so that an
-//! incomplete export doesn't look complete.
+//! Finds the gaps of a pass. A [`Gap`] fails the job, so that an incomplete export doesn't look
+//! complete.
 //!
-//! The best evidence is the destination's *depth*: the number of messages that its broker counts.
+//! The best evidence is the destination's depth, as its broker counts it.
 
 use std::fmt;
 
@@ -21,7 +20,7 @@ pub(super) enum InitialDepth {
     },
 }
 
-/// Why a destination may have selected dead letters that the pass hasn't processed.
+/// A reason to doubt that a pass has seen and processed every dead letter that the job selects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Gap {
     /// The store's index of dead letters had no room for some entries.

@@ -1,9 +1,8 @@
-//! Decides when a pass (one job's read through a dead-letter queue) stops receiving. That takes a
-//! timer, because most brokers never say that a queue is empty.
+//! Decides when a pass stops receiving. That takes a timer, because most brokers never say that a
+//! queue is empty.
 //!
 //! A pass is *idle* if no receive has made progress for a while. It then stops, unless dead letters
-//! are *overdue*: the store's index lists them, but they haven't arrived. For those, it waits
-//! longer.
+//! are overdue. For those, it waits longer.
 
 use std::time::Duration;
 

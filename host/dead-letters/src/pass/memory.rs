@@ -1,4 +1,4 @@
-//! Keeps a pass (one job's read through a dead-letter queue) within its part of the host's memory.
+//! Keeps a pass within its part of the host's memory.
 //!
 //! A pass has two budgets, both in bytes. `bodies` is for the few messages that it holds at a time.
 //! `bookkeeping` is for the notes that it keeps about every dead letter that it has seen.

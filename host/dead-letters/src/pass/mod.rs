@@ -1,9 +1,8 @@
-//! One pass of a job over one dead-letter queue, which is a subscription's *destination*.
+//! One pass of a job over one destination.
 //!
 //! A job *selects* the dead letters that it must redrive or discard. Brokers can't look up a
 //! message, so a pass receives until it has them all. It keeps each message leased, so that the
-//! next receive returns others. The store's *index* has an *entry* for each dead letter that a host
-//! has seen, which tells the pass what to expect.
+//! next receive returns others. The index tells the pass what to expect.
 //!
 //! ```text
 //! lock the destination, and load its entries from the index
@@ -16,7 +15,9 @@
 //! ```
 //!
 //! A selected dead letter is redriven (a discard skips that), recorded in the index as `Resolved`,
-//! and then removed (D-1). So a crash loses nothing, and the index tells the next pass what to do:
+//! and then removed (D-1). A pass does that in *rounds*: the dead letters of one round are resolved
+//! concurrently, and then removed together. A crash loses nothing, because the index tells the next
+//! pass what to do:
 //!
 //! | state in the index | meaning                                    | the pass…                      |
 //! |--------------------|--------------------------------------------|--------------------------------|
@@ -78,7 +79,7 @@ const NOT_FOUND: &str = "not in its destination: the broker has dropped it, or a
 
 /// Does a job's work in one destination.
 ///
-/// That normally takes one pass. But jobs take *turns*: a slow redrive ends its pass if another job
+/// That normally takes one pass. But jobs take turns: a slow redrive ends its pass if another job
 /// waits for the destination, and continues with a new pass afterwards.
 ///
 /// If the broker or the index fails, each dead letter without a result is reported as failed.
@@ -129,6 +130,7 @@ async fn lock_destination<'a>(
     lock?.map_err(|error| job.progress.add_error(format!("{name}: {error}"))).ok()
 }
 
+/// One job's read through one destination.
 struct Pass<'a> {
     context: &'a Context,
     job: &'a Job,

@@ -1,8 +1,6 @@
 //! Redrives or discards the dead letters that a pass has selected, and removes them.
 //!
-//! A *pass* is one job's read through a *destination* (a dead-letter queue). To *resolve* a dead
-//! letter is to redrive it or decide to discard it. The store's *index* records that before the
-//! removal. A *leftover* is a dead letter that an earlier job has resolved, but failed to remove.
+//! The index records a dead letter as resolved before its removal.
 
 use std::collections::HashMap;
 
@@ -24,9 +22,8 @@ struct ReadyToRemove {
 }
 
 impl Pass<'_> {
-    /// Redrives or discards dead letters in *rounds*. Those of one round are resolved concurrently,
-    /// and then removed together. `reader` is `None` for a job with `--missing`, which works on the
-    /// index's copies and receives nothing.
+    /// Redrives or discards dead letters in rounds. `reader` is `None` for a job with `--missing`,
+    /// which works on the index's copies and receives nothing.
     pub(super) async fn process(
         &mut self,
         mut reader: Option<&mut Reader<'_>>,

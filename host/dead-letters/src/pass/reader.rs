@@ -1,5 +1,5 @@
-//! Receives the messages of a destination (a dead-letter queue) for one pass of a job, and keeps
-//! them leased until they are removed or released.
+//! Receives the messages of a destination for one pass of a job, and keeps them leased until they
+//! are removed or released.
 //!
 //! A [`LeaseTable`] extends the leases, and sends the removals and releases to the broker. Ordinary
 //! subscriptions use the same type.

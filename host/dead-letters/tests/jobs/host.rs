@@ -1,6 +1,6 @@
 //! A small host for the tests of dead-letter jobs. It has the embedded broker, a SQLite store with
-//! its index of dead letters, and the subscription `work`. Rejected messages go to the queue
-//! `dead`, which is called the *destination*.
+//! its index of dead letters, and the subscription `work`. Its destination for rejected messages is
+//! the queue `dead`.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,6 +1,5 @@
-//! Tests a job that loses its lock on the dead-letter queue (the *destination*). `tests/store`
-//! covers jobs on two hosts, and that the store's index refuses the writes of a job without the
-//! lock.
+//! Tests a job that loses its lock on the destination. `tests/store` covers jobs on two hosts, and
+//! that the store's index refuses the writes of a job without the lock.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;

@@ -1,9 +1,8 @@
 //! Tests whole dead-letter jobs on the embedded broker. The conformance suite runs more on every
 //! broker.
 //!
-//! The *destination* is the dead-letter queue, `dead`. The store's *index* lists the dead letters
-//! that the host knows, and a *scan* is a job that only refreshes it. A prefix such as `d_1` in a
-//! test's name is a rule in `docs/how-it-works/rules.md`.
+//! The destination is the queue `dead`. A prefix such as `d_1` in a test's name is a rule in
+//! `docs/how-it-works/rules.md`.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test")]
 
 mod depth;

@@ -1,5 +1,4 @@
-//! Tests how a pass (one job's read through a dead-letter queue) removes and releases messages, and
-//! how it stays within its memory.
+//! Tests how a pass removes and releases messages, and how it stays within its memory.
 
 use pumphouse_contract::DeadLetterResult::{Handled, NotRemoved, Removed};
 use pumphouse_contract::message_memory::MessageMemory;
