@@ -25,8 +25,11 @@
 //!
 //! # The code
 //!
-//! Start with `host/builder.rs`. `handlers/activator.rs` has the one way to change a handler. A
-//! module imports only from the modules below it in this table.
+//! Start with `host/builder.rs`. `handlers/activator.rs` has the one way to change a handler.
+//! `plans/mod.rs` says when a tenant sleeps and wakes. A handler's history, and a tenant's
+//! suspension and reset, are defined in `pumphouse-store`.
+//!
+//! A module imports only from the modules below it in this table.
 //!
 //! | module | what it does |
 //! |---|---|

@@ -3,8 +3,7 @@
 //! does the change reach the store, and so all hosts. A failed start must not prevent a rollback,
 //! so a rollback is stored first and checked afterwards.
 //!
-//! In the store, each handler has a *history*: its settings, and a numbered *entry* for each
-//! deployment and rollback.
+//! The store keeps these changes in the handler's history.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -16,8 +16,8 @@ use crate::services::Services;
 use crate::services::changes::log_value_change;
 use crate::tenant_data::{Document, Entry, SecretId};
 
-/// The most attempts to change a setting. An attempt is repeated only if the handler's history (its
-/// deployments and settings in the store) has changed meanwhile, for example through another host.
+/// The most attempts to change a setting. An attempt is repeated only if the handler's history has
+/// changed meanwhile, for example through another host.
 const MAX_ATTEMPTS: usize = 10;
 
 type Result<T> = std::result::Result<T, ValueError>;

@@ -1,5 +1,5 @@
 //! Asks the brokers about a subscription's source and destinations, without changing anything.
-//! `check --connect` asks once, and a running host asks repeatedly. A *sink* is a destination.
+//! `check --connect` asks once, and a running host asks repeatedly.
 
 use std::collections::HashMap;
 use std::slice;
@@ -198,8 +198,8 @@ impl Inspector {
         notes
     }
 
-    /// The findings (the warnings with an F- number) that appear only with the settings that the
-    /// broker has reported. `offline` describes the subscription from the configuration alone.
+    /// The findings that appear only with the settings that the broker has reported. `offline`
+    /// describes the subscription from the configuration alone.
     pub(crate) fn findings(&self, offline: &SubscriptionInfo) -> Vec<Finding> {
         let Some(info) = &self.source else { return Vec::new() };
         let known = review(slice::from_ref(offline));

@@ -1,5 +1,4 @@
-//! The connections to brokers. They open the sources and destinations of subscriptions. A *sink* is
-//! an open destination, and a *binding* is one handler of a subscription.
+//! The connections to brokers. They open the sources and destinations of subscriptions.
 
 pub(crate) mod backlog;
 mod bookmark;

@@ -1,4 +1,4 @@
-//! Shares open destinations (*sinks*) between subscriptions.
+//! Shares sinks between subscriptions.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,9 +11,8 @@ use pumphouse_contract::{Outgoing, TextError};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
-/// How long a destination's measured depth (its number of messages) is reused. This is shorter than
-/// the interval at which a subscription measures the depth, so each subscription normally gets a
-/// new result each time.
+/// How long a destination's measured depth is reused. This is shorter than the interval at which a
+/// subscription measures the depth, so each subscription normally gets a new result each time.
 const MAX_DEPTH_AGE: Duration = Duration::from_secs(10);
 
 type OpenResult = Result<Arc<dyn Sink>, OpenError>;

@@ -11,9 +11,9 @@ use tokio::sync::oneshot;
 use super::activator::{Activator, Code};
 use crate::watch::{Scan, Scanner, Watch};
 
-/// Limits how often the host scans (checks all component files). If a scan takes 10 ms of processor
-/// time, the next one starts at least 1.92 s later. So scanning uses less than 1% of a core,
-/// however many files there are.
+/// Limits how often the host scans the component files. If a scan takes 10 ms of processor time,
+/// the next one starts at least 1.92 s later. So scanning uses less than 1% of a core, however many
+/// files there are.
 const DELAY_FACTOR: u32 = 192;
 
 /// Checks the files at this interval, or less often if there are thousands.

@@ -3,8 +3,7 @@
 //!
 //! `activator.rs` has the one way to change a handler. Each handler has a task that tells its
 //! activator which code should run. The task in `file.rs` follows the handler's `component` file.
-//! The task in `uploads.rs` follows the handler's *history*: the store's list of the versions that
-//! were uploaded and deployed.
+//! The task in `uploads.rs` follows the handler's history in the store.
 
 mod activator;
 mod compression;

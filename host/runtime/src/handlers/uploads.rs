@@ -1,6 +1,5 @@
-//! Makes a handler run the version and the canary that its history in the store names. Each
-//! deployment or rollback adds a numbered *entry* to the history. If the store fails, the handler
-//! keeps the code that it runs.
+//! Makes a handler run the version and the canary that its history in the store names. If the store
+//! fails, the handler keeps the code that it runs.
 
 use std::future::pending;
 use std::sync::Arc;

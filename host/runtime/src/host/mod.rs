@@ -204,8 +204,8 @@ impl Host {
         Stopped { clean: is_settled && self.lock.is_held() }
     }
 
-    /// Gives the handlers' instances their *last calls*, in which they finish background work such
-    /// as timers and tasks. Cancels the last calls at the deadline, or if the host is aborted.
+    /// Gives the handlers' instances their last calls, so that they can finish their background
+    /// work. Cancels the last calls at the deadline, or if the host is aborted.
     async fn finish_background_work(&self, deadline: Instant) {
         let last_calls = timeout_at(deadline, self.services.sandbox.finish_background_work());
         let last_calls = self.aborted.run_until_cancelled(last_calls);

@@ -7,9 +7,8 @@ use pumphouse_store::versions::{ChangeError, ChangeRequest, HandlerChange, Histo
 
 use super::Services;
 
-/// Changes a handler's history (its list of deployments, and its settings) if the store still has
-/// this `revision` of it. Returns the new history. This host applies the change immediately, and
-/// the other hosts within a second.
+/// Changes a handler's history if the store still has this `revision` of it. Returns the new
+/// history. This host applies the change immediately, and the other hosts within a second.
 pub(crate) async fn store_change(
     services: &Services,
     handler: &str,
@@ -41,8 +40,8 @@ pub(crate) fn check_canary_is_safe(config: &Config, name: &str) -> Result<(), De
     // A handler's outgoing messages are published after its transaction is committed. If a canary
     // publishes to a new destination that keeps failing, the host gives up, although the
     // transaction stays committed. A redrive can still publish the messages, but only if the
-    // transaction has saved them in its *mark*, the row that records the handled message. A
-    // subscription writes marks only if it has `deduplicate`.
+    // transaction has saved them in its mark. A subscription writes marks only if it has
+    // `deduplicate`.
     if handler.grants.database.is_none() || handler.grants.publish.is_empty() {
         return Ok(());
     }

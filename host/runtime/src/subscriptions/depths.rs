@@ -1,5 +1,5 @@
-//! Measures the *depth* (the number of messages) of sources, of destinations for rejected messages
-//! (S-7), and of queues that no subscription reads.
+//! Measures the depth of sources, of destinations for rejected messages (S-7), and of queues that
+//! no subscription reads.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -53,8 +53,8 @@ pub(crate) struct PumpFactory {
     pub(crate) customize: Option<Customize>,
     /// Set before the first subscription starts.
     pub(crate) on_moved: OnceLock<OnMoved>,
-    /// Locked during the call for a *suspect*: a message that may have crashed the host before. So
-    /// only one suspect runs at a time (C-17).
+    /// Locked during the call for a suspect message, so that only one suspect runs at a time
+    /// (C-17).
     pub(crate) suspect_lock: Arc<tokio::sync::Mutex<()>>,
     /// The subscriptions for which the host has already warned that `max_deliveries` has no effect
     /// (F-3).

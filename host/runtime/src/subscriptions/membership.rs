@@ -17,9 +17,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::state_folder::last_known::LastKnownFile;
 
-/// The minimum time between two writes of holds. A *hold* is a handler's request that its
-/// subscription starts no calls for a while. A handler that asks for holds all the time must not
-/// flood the store with writes.
+/// The minimum time between two writes of holds. A handler that asks for holds all the time must
+/// not flood the store with writes.
 const MIN_HOLD_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What a host knows about the other hosts, and what it still has to tell them.

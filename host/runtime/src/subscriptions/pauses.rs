@@ -165,8 +165,7 @@ impl KnownPauses {
         let mut changed = Vec::new();
 
         // Skip the rows of subscriptions that were never paused or resumed. Such a row has no
-        // revision. It exists only to record a hold: a handler's request to start no calls for a
-        // while.
+        // revision. It exists only to record a hold.
         for pause in answer.iter().filter(|pause| pause.is_paused || pause.revision > 0) {
             let PauseState { subscription, is_paused, by, revision, .. } = pause;
             let new = StoredPause { is_paused: *is_paused, by: *by, revision: *revision };

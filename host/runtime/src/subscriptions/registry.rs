@@ -147,8 +147,8 @@ impl Registry {
         *self.config_digest.lock() = digest;
     }
 
-    /// Adds a subscription whose *pump*, which receives its messages and calls its handlers, hasn't
-    /// started yet. If a subscription with the same name exists, retires it.
+    /// Adds a subscription whose pump hasn't started yet. If a subscription with the same name
+    /// exists, retires it.
     pub(crate) fn insert(&self, subscription: &Subscription) -> Arc<SubscriptionState> {
         let Subscription { name, paused, .. } = subscription;
         let mut pauses = self.pauses.lock();

@@ -1,6 +1,5 @@
-//! Starts the *pump* of one subscription, which receives its messages and calls its handlers, as
-//! soon as its broker, its databases and its handlers are available. A *binding* is one handler of
-//! a subscription.
+//! Starts the pump of one subscription as soon as its broker, its databases and its handlers are
+//! available.
 
 use std::fmt::Display;
 use std::future::pending;
@@ -33,8 +32,8 @@ const OPEN_BACKOFF: Backoff =
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How often to check whether messages wait for a handler that isn't compiled yet.
 const DEPTH_INTERVAL: Duration = Duration::from_secs(10);
-/// How long a starting subscription waits for the store to say which handlers have *states*. A
-/// state records how far one handler has got with a message that several handlers share.
+/// How long a starting subscription waits for the store to say which handlers have a
+/// `BindingState`.
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum duration of one check of a handler's database.
 const DATABASE_TIMEOUT: Duration = Duration::from_secs(30);

@@ -1,5 +1,4 @@
-//! One subscription of a running host, with or without a running *pump*. The pump receives the
-//! subscription's messages and calls its handlers.
+//! One subscription of a running host, with or without a running pump.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,9 +23,9 @@ enum PumpState {
 
 pub(crate) struct SubscriptionState {
     pub(crate) config: pumphouse_config::Subscription,
-    /// Whether a reload has removed or changed a binding (one handler with its filter) while the
-    /// subscription had several. A remaining handler may then already have finished a message that
-    /// comes again, so the pump must ask the store which handlers are done with each message.
+    /// Whether a reload has removed or changed a binding while the subscription had several. A
+    /// remaining handler may then already have finished a message that comes again, so the pump
+    /// must ask the store which handlers are done with each message.
     has_lost_binding: bool,
     pump_state: Mutex<PumpState>,
     /// What the pump from before a reload passes on to the new pump. Kept until the new pump

@@ -1,9 +1,9 @@
 //! Makes sure that a new tenant doesn't get the tokens and data of a removed tenant with the same
-//! name. If no living host has a tenant in its configuration, the tenant is *suspended*: its
-//! handlers and tokens don't work until the operator restores or erases it. If the tenant's hosts
-//! were only down, the suspension ends when one of them returns. See ADR 61.
+//! name. If no living host has a tenant in its configuration, this module suspends the tenant until
+//! the operator restores or erases it. If the tenant's hosts were only down, the suspension ends
+//! when one of them returns. See ADR 61.
 //!
-//! This module also *resets* tenants, which ends their workers and deletes their compiled code.
+//! This module also resets tenants. `pumphouse_store::tenants` explains suspensions and resets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,5 +1,5 @@
 //! This host's copy of the code and the settings that each handler should have. They come from the
-//! handler's *history*: the store's record of its deployments and settings.
+//! handler's history in the store.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

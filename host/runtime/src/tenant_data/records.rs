@@ -1,5 +1,5 @@
-//! Which tenants are suspended, and which were reset. A suspended tenant's handlers and tokens
-//! don't work. A reset ends a tenant's workers, and deletes its compiled code. See ADR 61.
+//! Which tenants are suspended, and which were reset. `pumphouse_store::tenants` explains both. See
+//! ADR 61.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -92,8 +92,7 @@ impl Chart {
     ///
     /// A missing row can mean that the source was empty, that its broker reports no depth, or that
     /// no host ran. So a missing row counts as 0 only if the last two can be ruled out: the source
-    /// reports a depth (its number of messages) now, and some host measured some source in that
-    /// minute.
+    /// reports a depth now, and some host measured some source in that minute.
     fn waiting(&self, series: &str, minute: i64) -> Option<u64> {
         if let Some(figures) = self.get(series, minute) {
             return figures.waiting();

@@ -160,8 +160,7 @@ pub(crate) async fn run(
     let _ = timeout(STOP_TIMEOUT, timeline.write_minutes()).await;
 }
 
-/// The last known depth (number of messages) of each source whose broker reports one. Only those
-/// of `tenant`, if given.
+/// The last known depth of each source whose broker reports one. Only those of `tenant`, if given.
 fn read_sources(registry: &Registry, tenant: Option<&str>) -> Sources {
     let (active, depths) = (registry.active_for(tenant), registry.last_depths(tenant));
     let statuses = tenant.map_or_else(|| registry.list(), |tenant| registry.list_of(tenant));

@@ -1,9 +1,8 @@
 //! Keeps the counts of the running minute, and the ended minutes that the store hasn't confirmed
 //! yet.
 //!
-//! A *series* is a named sequence of rows, one for each minute. Each subscription has a series.
-//! Each tenant's total and the host's total have one too, so that a request for a chart needn't add
-//! up the rows of all subscriptions.
+//! Each subscription has a series. Each tenant's total and the host's total have one too, so that a
+//! request for a chart needn't add up the rows of all subscriptions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -113,10 +112,10 @@ impl Recorder {
         self.running_minute = next;
     }
 
-    /// Ends the running minute early, because the host stops. The rows get no depths (numbers of
-    /// messages in the sources). If the host restarts within the minute, it writes more rows for
-    /// that minute under a new id, and charts add up both sets. With depths in both, the messages
-    /// in its embedded queues would count twice.
+    /// Ends the running minute early, because the host stops. The rows get no depths. If the host
+    /// restarts within the minute, it writes more rows for that minute under a new id, and charts
+    /// add up both sets. With depths in both, the messages in its embedded queues would count
+    /// twice.
     pub(super) fn finish(&mut self) {
         if self.clock.is_some() && !self.counts.is_empty() {
             self.end_minute(&Sources::new());

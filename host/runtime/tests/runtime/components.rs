@@ -1,7 +1,6 @@
 //! Tests replacing a component's file while its handler runs. `version(n)` builds a component that
 //! answers with its number. `starting_with(code)` builds one that runs this WebAssembly code at its
-//! start, so `"unreachable"` makes the start fail. A *scan* is the host's periodic check of the
-//! file.
+//! start, so `"unreachable"` makes the start fail.
 
 use std::fs;
 use std::io::Write as _;
