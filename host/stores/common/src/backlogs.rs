@@ -1,4 +1,4 @@
-//! The messages that wait for the tenants on plans. A tenant's *backlog* has one queue for each
+//! The messages that wait for the tenants on plans. A tenant's backlog has one queue for each
 //! shared subscription. See ADR 132.
 //!
 //! Of a queue's messages with the same key, only the oldest is ever *due*. The next one becomes due

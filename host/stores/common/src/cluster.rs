@@ -38,8 +38,8 @@ pub trait Cluster: Send + Sync {
     /// haven't left.
     fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>>;
 
-    /// Records a *hold*: a handler's request that no host starts calls for its subscription for
-    /// this long. Never shortens an existing hold.
+    /// Records a hold of this duration, which applies to the subscription on every host. Never
+    /// shortens an existing hold.
     fn hold<'a>(&'a self, subscription: &'a str, duration: Duration) -> StoreResult<'a, ()>;
 
     /// Writes back a subscription's pause that the store has lost in a failover or a restore.

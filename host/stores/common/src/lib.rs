@@ -8,6 +8,9 @@
 //! `pumphouse-contract`, because the code that delivers messages needs them. The modules don't use
 //! each other, except that [`cluster`] hands out the parts that only a shared store has.
 //! [`migrations`] converts the records of older releases.
+//!
+//! A part's module defines its words: [`dead_letters`] has entries and shares, [`versions`] a
+//! handler's history, [`tenants`] suspensions and resets, and [`timeline`] series.
 
 pub mod backlogs;
 pub mod bookmarks;
@@ -51,8 +54,7 @@ use crate::versions::Versions;
 /// The parts of a store.
 #[derive(Clone)]
 pub struct Store {
-    /// Locks, the records of handled messages (*marks*), and the calls that a crash has
-    /// interrupted.
+    /// Locks, marks, and the calls that a crash has interrupted.
     pub keys: Arc<dyn KeyStore>,
     /// For each message that several handlers get: which handlers are done with it, and when the
     /// others get it again.
@@ -69,8 +71,7 @@ pub struct Store {
     pub pauses: Arc<dyn Pauses>,
     /// The tokens of tenants.
     pub tokens: Arc<dyn Tokens>,
-    /// Which tenants are suspended, and which had a *reset*: an order to end their workers and
-    /// delete their compiled code.
+    /// Which tenants are suspended, and which were reset.
     pub tenants: Arc<dyn TenantRecords>,
     /// The tenants on plans.
     pub signups: Arc<dyn Signups>,

@@ -1,5 +1,5 @@
-//! The subscriptions that must not call their handlers. A *pause* lasts until an operator or a
-//! tenant resumes the subscription. A *hold* is requested by a handler, and ends after a set time.
+//! The subscriptions that must not call their handlers. An operator or a tenant must end a pause,
+//! while a hold ends after a set time.
 
 use std::time::Duration;
 

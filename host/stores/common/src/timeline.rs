@@ -1,7 +1,7 @@
 //! The last hour of all hosts, minute by minute, for charts.
 //!
-//! Minutes are numbered from 1970, by the store's clock. The *depth* of a source is the number of
-//! its messages, including those in progress.
+//! Minutes are numbered from 1970, by the store's clock. A *series* is a named sequence of rows,
+//! one for each minute. The depth of a source includes its messages in progress.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

@@ -1,8 +1,6 @@
 //! Tests how dead letters are grouped by their cause, filtered, and turned into redriven messages.
 //!
-//! A *fault* is a call that ended without an outcome, such as an exception. A *copy* is the message
-//! that a host sends to the dead-letter queue. A prefix such as `d_2` in a test's name is a rule in
-//! `docs/how-it-works/rules.md`.
+//! A prefix such as `d_2` in a test's name is a rule in `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,5 @@
-//! Remembers how far each handler has come with a message that several handlers get (C-20). A
-//! *binding* is one handler of a subscription. Its state is either done, or due at some time. A
-//! *scope* names the subscription, and a *key* is a hash of the scope and the message.
+//! Remembers how far each handler has come with a message that several handlers get (C-20). A row's
+//! key is a hash of the subscription's scope and the message.
 //!
 //! Concurrent requests of the same kind share one statement. Saves lock their rows in the order of
 //! the primary key, and deletions skip locked rows, so hosts can't deadlock.

@@ -1,6 +1,5 @@
 //! The heartbeats of the hosts that share the store, and the pauses and holds of their
-//! subscriptions. A *hold* is a handler's request that its subscription starts no calls for a
-//! while.
+//! subscriptions.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

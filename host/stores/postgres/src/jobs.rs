@@ -1,5 +1,5 @@
-//! The progress and the results of the *jobs* that scan, redrive or discard dead letters. The host
-//! that runs a job saves them repeatedly, and the other hosts poll them.
+//! The progress and the results of the dead-letter jobs. The host that runs a job saves them
+//! repeatedly, and the other hosts poll them.
 
 use pumphouse_contract::store::{StoreError, StoreResult};
 use pumphouse_store::cluster::HOST_TIMEOUT;

@@ -1,5 +1,4 @@
-//! Locks, marks and unfinished calls. A *mark* records that the message with a key was handled. An
-//! *unfinished call* began, but its host died. A message that may have caused that is a *suspect*.
+//! Locks, marks and unfinished calls.
 //!
 //! A message that is deduplicated needs two statements, which it shares with the other messages in
 //! progress. `LOCK` locks its key before the call, and `UPDATE` turns the lock into a mark

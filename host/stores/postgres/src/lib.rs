@@ -19,11 +19,12 @@
 //! failure, a host could insert a duplicate row meanwhile, and the restore couldn't create the
 //! index.
 //!
-//! From the bottom up: `url`, `login`, `schema`, `migrations` and `connect` open connections. `database` runs a
-//! statement on a pool of them, and `batch` lets many messages share one statement. Above that,
-//! each part of the store has a module. For example, `keys` has the locks and the records of
-//! handled messages (*marks*), and `cluster` has the hosts and pauses. The tables are in
-//! `schema.sql`. The tests are in `tests/store` of the workspace, and also run on SQLite.
+//! From the bottom up: `url`, `login`, `schema`, `migrations` and `connect` open connections.
+//! `database` runs a statement on a pool of them, and `batch` lets many messages share one
+//! statement. Above that, each part of the store has a module. For example, `keys` has the locks
+//! and the marks, and `cluster` has the hosts and pauses. The tables are in `schema.sql`. The tests
+//! are in `tests/store` of the workspace, and also run on SQLite. The traits, and the words that
+//! they use, are in `pumphouse-store` and `pumphouse-contract`.
 
 pub mod advice;
 mod backlogs;

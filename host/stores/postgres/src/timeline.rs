@@ -1,5 +1,5 @@
 //! The outcomes and queue lengths of the last hour, for charts. Each host adds one row for each
-//! minute and *series*, which is a subscription or a total of several.
+//! minute and series.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

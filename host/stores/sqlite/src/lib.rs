@@ -8,7 +8,8 @@
 //! directory.
 //!
 //! These modules don't use each other. `transfer` reads all of them, to move their data into a
-//! shared store. Below them are `connection`, `error`, `lazy`, `space` and `time`.
+//! shared store. Below them are `connection`, `error`, `lazy`, `space` and `time`. The traits, and
+//! the words that they use, are in `pumphouse-store` and `pumphouse-contract`.
 //!
 //! # Example
 //!

@@ -1,7 +1,7 @@
 //! Decides how much of the disk the queues, the index of dead letters and the tenants' data may use.
 //!
-//! The index has a *reserve*: a file that only occupies space. Deleting rows also needs space, so
-//! on a full disk the index frees the reserve for the duration of a request.
+//! The index has a `Reserve`. Deleting rows also needs space, so on a full disk the index frees the
+//! reserve for the duration of a request.
 
 use std::path::{Path, PathBuf};
 
@@ -15,8 +15,8 @@ const RESERVE_BYTES: usize = 4 << 20;
 const MIN_FREE_TO_SPARE: usize = 4 * RESERVE_BYTES;
 /// The index adds no message if less is free.
 const MIN_FREE_FOR_MESSAGES: usize = 2 * RESERVE_BYTES;
-/// The index adds no entry (a dead letter's description) if less than these 3 MiB are free. So when
-/// the 4 MiB reserve is freed on a full disk, new entries can use up only 1 MiB of it.
+/// The index adds no entry if less than these 3 MiB are free. So when the 4 MiB reserve is freed on
+/// a full disk, new entries can use up only 1 MiB of it.
 const MIN_FREE_FOR_ENTRIES: usize = RESERVE_BYTES * 3 / 4;
 
 /// The disk of the index.

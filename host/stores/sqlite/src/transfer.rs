@@ -1,5 +1,5 @@
 //! Moves the data of a single host from its SQLite files into a shared store. A host does this at
-//! its first start with a shared store. A *mark* is the record that a message was handled.
+//! its first start with a shared store.
 
 use std::collections::BTreeSet;
 use std::fs;

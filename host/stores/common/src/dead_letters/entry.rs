@@ -1,8 +1,4 @@
 //! One dead letter, the message that redrives it, and the filters that select dead letters.
-//!
-//! A *destination* is a dead-letter queue. The store's *index* has an *entry* for each dead letter
-//! that a host has seen. A *job* redrives or discards dead letters. *Rejection metadata* is the set
-//! of headers in which a host says who rejected a message, and why.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! Groups dead letters by handler and cause, for the summary of `pumphouse dead-letters`.
 //!
-//! A *fault* is a call that ended without an outcome, such as an exception. The host puts its own
-//! words in front of a fault's text, and `fault_offset` says where that text begins.
+//! The host puts its own words in front of a fault's text, and `fault_offset` says where that text
+//! begins.
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::names::hash;

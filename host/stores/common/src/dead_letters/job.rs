@@ -1,6 +1,5 @@
-//! The request and the status of a dead-letter job. A job reads dead-letter queues
-//! (*destinations*), and redrives or discards the dead letters that it selects. Every job also
-//! updates the *index*, which is the store's list of known dead letters. A *scan* does only that.
+//! The request and the status of a dead-letter job. Every job updates the index, whatever its
+//! [`Operation`].
 
 use std::num::NonZeroU32;
 

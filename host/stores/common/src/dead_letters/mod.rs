@@ -1,10 +1,9 @@
-//! Dead letters: the rejected messages in dead-letter queues (*destinations*), and what operators
-//! do with them. A *job* redrives or discards dead letters. A *scan* is a job that only reads them.
+//! Dead letters, and the jobs with which operators scan, redrive or discard them.
 //!
 //! A dead letter stays in its destination until it's redriven or discarded. The store also keeps an
-//! [`Index`] of the dead letters that hosts have seen, so that they can list them without asking a
-//! broker. An [`Entry`] is the index's record of one. The index also keeps a copy of the message,
-//! if there is room: each tenant has a *share* of the space, so that no tenant can fill the index.
+//! [`Index`], so that hosts can list dead letters without asking a broker. An [`Entry`] is the
+//! index's record of one. The index also keeps a copy of the message, if there is room: each tenant
+//! has a *share* of the space, so that no tenant can fill the index.
 //!
 //! The types that derive `ToSchema` are part of the admin API.
 

@@ -1,12 +1,11 @@
 //! Types and rules that the SQLite and PostgreSQL implementations of the [`Index`](super::Index) of
 //! dead letters have in common.
 //!
-//! The index has an *entry* for each known dead letter, usually with a copy of the message. A copy
-//! gets there in one of two ways. A host *records* a message when it rejects it. Or a *job* (a
-//! scan, a redrive or a discard) reads the message from a dead-letter queue, its *destination*.
+//! An entry usually has a copy of the message. A copy gets there in one of two ways. A host
+//! *records* a message when it rejects it. Or a job reads the message from its destination.
 //!
-//! To divide the index's space fairly, each copy counts towards a quota, called a *share*. Each
-//! tenant has two shares: one for recorded messages, and one for the messages that jobs add.
+//! To divide the index's space fairly, each copy counts towards a share. Each tenant has two
+//! shares: one for recorded messages, and one for the messages that jobs add.
 
 use pumphouse_contract::{Message, Timestamp};
 
@@ -33,8 +32,7 @@ const OVERHEAD_BYTES: usize = 3 << 10;
 const JOB_SHARE_PREFIX: &str = "/jobs";
 
 /// Selects dead letters in the index. By default, it selects those that wait in their destinations.
-/// With `filter.missing`, it selects the *missing* ones instead: the index still has them, but a
-/// job didn't find them in their destinations.
+/// With `filter.missing`, it selects the missing ones instead.
 #[derive(Debug, Clone)]
 pub struct Query {
     /// The conditions. The index ignores `search`.

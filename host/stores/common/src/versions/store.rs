@@ -1,5 +1,4 @@
-//! The trait through which a store keeps each handler's *history* (its deployments and settings)
-//! and its components.
+//! The trait through which a store keeps each handler's history and its components.
 
 use std::collections::BTreeMap;
 

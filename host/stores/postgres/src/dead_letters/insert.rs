@@ -1,6 +1,5 @@
 //! Adds dead letters to the index, each as one row with its entry and, if there is room, its
-//! message. A *share* is the part of the index's space that a message counts towards, normally its
-//! tenant's.
+//! message. A message normally counts towards its tenant's share.
 
 use std::collections::HashMap;
 

@@ -1,13 +1,13 @@
-//! The index of dead letters in PostgreSQL. It has an *entry* for each dead letter that a host has
-//! seen, and a copy of the message if the tenant's *share* of the space has room.
+//! The index of dead letters in PostgreSQL. An entry has a copy of its message if the tenant's
+//! share has room.
 //!
 //! `recorder.rs` writes this host's rejections in the background, from the queue in `queue.rs`.
 //! `insert.rs` adds entries, and `query.rs` reads them.
 //!
-//! A *job* (a scan, redrive or discard) may write only while it has the lock on its dead-letter
-//! queue. `fence.rs` checks that through the condition `EXISTS (TABLE held)`. That lock is a row in
-//! the table `keys`. A job's statement locks that row first, and then the entries' rows in the
-//! order of their ids, so hosts can't deadlock.
+//! A job may write only while it has the lock on its dead-letter queue. `fence.rs` checks that
+//! through the condition `EXISTS (TABLE held)`. That lock is a row in the table `keys`. A job's
+//! statement locks that row first, and then the entries' rows in the order of their ids, so hosts
+//! can't deadlock.
 //!
 //! Triggers in `schema.sql` erase the messages that are no longer needed, and add up each share.
 
@@ -74,8 +74,8 @@ const REMOVE_LEASED: &str =
     "DELETE FROM pumphouse.leased_destinations WHERE destination = $1 AND EXISTS (TABLE held)";
 
 /// Deletes some entries that no host has seen for 31 days, the longest that a cloud broker keeps a
-/// message. Resolved entries (redriven or discarded, but not removed) stay, so that they aren't
-/// redriven again. Returns a row if it has deleted any.
+/// message. Resolved entries stay, so that they aren't redriven again. Returns a row if it has
+/// deleted any.
 const PURGE: &str = "
     WITH deleted AS (
         DELETE FROM pumphouse.dead_letters WHERE id = ANY (ARRAY(

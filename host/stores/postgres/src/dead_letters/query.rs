@@ -1,10 +1,7 @@
 //! Reads, filters, groups and counts the entries in the index of dead letters.
 //!
-//! The column `state` has the numbers of `EntryState`:
-//! - 0 is waiting in its dead-letter queue (its *destination*).
-//! - 1 is resolved: redriven or discarded, but still in the destination.
-//! - 2 is removed from the destination.
-//! - 3 is missing: a job didn't find it in the destination.
+//! The column `state` has the numbers of `EntryState`: 0 is waiting, 1 resolved, 2 removed, and 3
+//! missing.
 
 use std::collections::{BTreeMap, HashMap};
 

@@ -1,5 +1,5 @@
 //! Adds this host's dead letters to the store's index in the background, so that rejecting a
-//! message never waits for the database. Each tenant has a *share* of the index's space.
+//! message never waits for the database.
 
 use std::collections::HashSet;
 use std::sync::Arc;

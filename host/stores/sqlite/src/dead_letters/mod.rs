@@ -1,9 +1,8 @@
-//! The index of dead letters, in SQLite. It has an *entry* for each dead letter that the host has
-//! seen, and a copy of the message if there is room.
+//! The index of dead letters, in SQLite. An entry has a copy of its message if there is room.
 //!
-//! The host records its own rejections, and *jobs* (scans, redrives and discards) add what they
-//! read from dead-letter queues. Each copy counts towards a *share* of the space. A tenant has one
-//! share for rejections, and another for jobs.
+//! The host records its own rejections, and jobs add what they read from dead-letter queues. Each
+//! copy counts towards a share of the space. A tenant has one share for rejections, and another for
+//! jobs.
 
 mod query;
 mod rows;
@@ -62,8 +61,7 @@ pub(crate) const SCHEMA: Schema = Schema {
 // The numbers of `state` are those of `EntryState`: 0 waiting, 1 resolved, 2 removed, 3 missing.
 
 /// Deletes the entries that the host hasn't seen for 31 days, the longest that a cloud broker keeps
-/// a message. Resolved entries (redriven or discarded, but not removed) stay, so that they aren't
-/// redriven again.
+/// a message. Resolved entries stay, so that they aren't redriven again.
 const PURGE: &str =
     "DELETE FROM entries WHERE state != 1 AND seen_at < unixepoch('now', '-31 days')";
 
@@ -408,8 +406,8 @@ struct Database {
 }
 
 impl Database {
-    /// Runs `work`. If the disk is nearly full, first frees the reserve (a file that only occupies
-    /// space), so that `work` can still delete entries.
+    /// Runs `work`. If the disk is nearly full, first frees the reserve, so that `work` can still
+    /// delete entries.
     fn with_reserve<T>(&mut self, work: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         let borrowed = self.space.borrow_reserve();
         let result = work(self);

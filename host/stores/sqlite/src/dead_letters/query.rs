@@ -1,8 +1,7 @@
 //! Filters, groups and counts the entries in the index of dead letters.
 //!
-//! The column `state` has the numbers of `EntryState`: 0 waiting in its dead-letter queue (its
-//! *destination*), 1 redriven or discarded but still there, 2 removed, 3 missing from the
-//! destination.
+//! The column `state` has the numbers of `EntryState`: 0 is waiting, 1 resolved, 2 removed, and 3
+//! missing.
 
 use std::collections::BTreeMap;
 

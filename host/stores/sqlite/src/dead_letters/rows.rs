@@ -11,8 +11,8 @@ use rusqlite::{Connection, Error, OptionalExtension, Result, Row, params};
 
 use crate::time::{from_sql, to_sql};
 
-// The numbers of `state` are those of `EntryState`: 0 waiting in its dead-letter queue, 1 resolved
-// (redriven or discarded, but still in the queue), 2 removed, 3 missing (not found in the queue).
+// The numbers of `state` are those of `EntryState`: 0 waiting in its dead-letter queue, 1 resolved,
+// 2 removed, 3 missing.
 
 const SELECT_ENTRY: &str = "SELECT * FROM entries WHERE id = ?";
 

@@ -1,7 +1,6 @@
-//! Remembers how far each handler has come with a message that several handlers get (C-20). A
-//! *binding* is one handler of a subscription, and a *scope* names the subscription. In a row,
-//! `due` is when the handler gets the message again, or null if it is done. `until` is when the row
-//! expires. Everything here blocks.
+//! Remembers how far each handler has come with a message that several handlers get (C-20). In a
+//! row, `due` is when the handler gets the message again, or null if it is done. `until` is when
+//! the row expires. Everything here blocks.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

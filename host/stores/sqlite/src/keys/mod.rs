@@ -1,8 +1,5 @@
-//! The data that a single host needs while it delivers messages:
-//! - Locks on keys, such as a message's deduplication key.
-//! - *Marks*, which record that a message was handled.
-//! - *Unfinished calls*, which began but were interrupted by a crash of the host.
-//! - *Binding states*, which say how far each of several handlers has come with a message.
+//! The data that a single host needs while it delivers messages: marks, unfinished calls, binding
+//! states, and locks on keys, such as a message's deduplication key.
 //!
 //! From the top down: this file sends requests to the thread in `writer`. That thread runs them on
 //! `tables`, which uses `database` to open the file, and to open it again after an error.

@@ -1,8 +1,7 @@
 //! Reads and writes the tables of `state.db`, and handles its errors. Everything here blocks.
 //!
-//! A *mark* records that a message was handled, until the time `until`. `keys/mod.rs` describes the
-//! other tables. Requests come from one thread, in *batches*. Codes such as S-5 refer to
-//! `docs/how-it-works/rules.md`.
+//! A mark lasts until the time `until`. `keys/mod.rs` lists the other data. Requests come from one
+//! thread, in batches. Codes such as S-5 refer to `docs/how-it-works/rules.md`.
 
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};

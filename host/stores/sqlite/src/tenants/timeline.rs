@@ -1,6 +1,6 @@
 //! The outcomes and queue lengths of the last hour, for charts. There is a row for each minute and
-//! *series*, which is a subscription or a total of several. The host gets a new id at each start,
-//! so even a single host can have several rows for one minute, which are added up.
+//! series. The host gets a new id at each start, so even a single host can have several rows for
+//! one minute, which are added up.
 
 use std::collections::BTreeMap;
 

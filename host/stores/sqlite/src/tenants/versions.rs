@@ -1,4 +1,4 @@
-//! Each handler's *history* (its deployments and settings, as JSON), and its components, in chunks.
+//! Each handler's history, as JSON, and its components, in chunks.
 
 use std::collections::BTreeMap;
 

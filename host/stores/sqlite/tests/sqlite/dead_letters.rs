@@ -81,9 +81,8 @@ async fn a_scan_can_fill_only_its_tenants_share_of_the_disk() {
 
     let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
     // A scan adds the dead letters that it reads from a queue. Pretend that acme's scans have used
-    // up their share (quota) of the disk. That must not affect another tenant's scans. Nor must it
-    // affect the messages that the host records when acme rejects them, which have a separate
-    // share.
+    // up their share of the disk. That must not affect another tenant's scans. Nor must it affect
+    // the messages that the host records when acme rejects them, which have a separate share.
     file.execute_batch("UPDATE shares SET size = 1 << 60").unwrap();
     assert!(scan("acme", 1).await.is_none());
     assert!(scan("beta", 1).await.is_some());

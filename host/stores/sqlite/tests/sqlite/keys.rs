@@ -1,9 +1,7 @@
 //! Tests the parts of the key store that are specific to SQLite. `tests/store` checks the
 //! guarantees of every store.
 //!
-//! A *mark* records that a message was handled. A *binding state* says how far one of several
-//! handlers has come with a message. Codes such as S-5, also in the tests' names, refer to
-//! `docs/how-it-works/rules.md`.
+//! Codes such as S-5, also in the tests' names, refer to `docs/how-it-works/rules.md`.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Tests how the store behaves while `state.db` is locked, damaged, deleted or replaced, and how it
-//! recovers. The file has the *marks*, which record that a message was handled.
+//! Tests how the store behaves while `state.db`, which has the marks, is locked, damaged, deleted
+//! or replaced, and how it recovers.
 
 use std::fs;
 use std::io::Write;

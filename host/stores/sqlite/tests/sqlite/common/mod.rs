@@ -1,5 +1,4 @@
-//! Helpers for the tests of the key store. To *mark* a key is to record that its message was
-//! handled.
+//! Helpers for the tests of the key store.
 
 use std::time::Duration;
 
