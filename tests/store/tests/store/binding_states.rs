@@ -1,6 +1,4 @@
-//! Tests how the stores track the progress of a message that has several handlers. For each
-//! handler, a *binding state* says whether it is done with the message, or when it is due again
-//! (C-20). A *scope* identifies the subscription.
+//! Tests how the stores track the progress of a message that has several handlers (C-20).
 
 use std::collections::BTreeMap;
 use std::time::Duration;

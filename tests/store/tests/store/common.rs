@@ -1,5 +1,4 @@
-//! Helpers for the tests of the stores. A *key* identifies a message in the store. A host locks the
-//! key while it handles the message, and can then *mark* the key as handled.
+//! Helpers for the tests of the stores.
 
 use std::any::Any;
 use std::sync::atomic::{AtomicUsize, Ordering};

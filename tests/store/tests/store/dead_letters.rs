@@ -1,9 +1,7 @@
 //! Tests the index in which the stores keep track of dead letters.
 //!
-//! An *entry* is one dead letter's record. A host records an entry when it rejects a message, and a
-//! redrive *job* adds the entries that it reads from a *destination*, the dead-letter queue. Each
-//! tenant has a *share* of the index's space. A prefix such as `t_7_` names a rule in
-//! `docs/how-it-works/rules.md`.
+//! A host records an entry when it rejects a message, and a redrive job adds the entries that it
+//! reads from a destination. A prefix such as `t_7_` names a rule in `docs/how-it-works/rules.md`.
 
 use futures_util::future::{join, join_all};
 use pumphouse_contract::copy::names::{HISTORY, RESERVED};

@@ -1,5 +1,4 @@
-//! Tests *jobs*, which redrive, discard or scan dead letters, on two hosts that share a store and a
-//! dead-letter destination.
+//! Tests dead-letter jobs on two hosts that share a store and a destination.
 //!
 //! The destination opens only when a test allows it. Until then, a job holds its lock and removes
 //! nothing, so the test can act in the middle of the job.

@@ -1,5 +1,8 @@
 //! Tests the guarantees of every store, on SQLite and on PostgreSQL, with two competing hosts.
 //! `shared.rs` tests the features that only the store in PostgreSQL has.
+//!
+//! The tests use the words of `pumphouse-store`. Keys, scopes and binding states are defined in
+//! `pumphouse-contract`, at `Key` and `BindingState`.
 
 #![expect(
     clippy::unwrap_used,

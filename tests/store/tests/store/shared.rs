@@ -1,9 +1,5 @@
 //! Tests the features that only the shared store in PostgreSQL has: the list of hosts, expiry,
-//! schema versions, TLS, outages, and *holds* (a handler's request that its subscription wait for a
-//! while).
-//!
-//! A *key* identifies a message. A host locks the key while it handles the message, and then
-//! commits a *mark*, which says that it was handled.
+//! schema versions, TLS, outages, and holds.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

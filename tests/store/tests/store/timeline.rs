@@ -1,4 +1,4 @@
-//! Tests the *timeline*, in which the stores add up the figures of all hosts for each minute of the
+//! Tests the timeline, in which the stores add up the figures of all hosts for each minute of the
 //! last hour.
 
 use std::collections::BTreeMap;

@@ -1,5 +1,5 @@
 //! Tests how the stores keep a handler's components and its history of deployments, rollbacks and
-//! settings. A *canary* is a new version on trial, which gets a part of the messages.
+//! settings.
 
 use futures_util::future::join_all;
 use pumphouse_contract::canary::CanaryPlan;

@@ -1,8 +1,7 @@
 //! Tests the table `pumphouse_marks` in a handler's database.
 //!
-//! A *mark* is a row that records that a message was handled. It commits together with the
-//! handler's changes, and keeps the messages that the call has published. Its *scope* is
-//! `tenant/subscription/handler`. A *role* is a PostgreSQL user.
+//! A mark commits together with the handler's changes, and keeps the messages that the call has
+//! published. Its scope is `tenant/subscription/handler`. A *role* is a PostgreSQL user.
 
 use std::sync::Arc;
 use std::time::Duration;

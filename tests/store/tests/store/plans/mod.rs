@@ -1,5 +1,4 @@
-//! Tests how the stores keep the tenants on plans. A tenant's *backlog* has the messages that wait
-//! for it, and a host *leases* a tenant to handle them.
+//! Tests how the stores keep the tenants on plans, their backlogs, and the hosts' leases on them.
 
 mod backlogs;
 mod leases;
