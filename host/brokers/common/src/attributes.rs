@@ -4,8 +4,8 @@
 //! message is sent unchanged or refused. A dead letter must not be refused because of its headers
 //! (C-11), so the headers that the broker can't store are packed as JSON.
 //!
-//! A *copy* is a dead letter that the host sends: the rejected message plus the rejection metadata.
-//! A *bare copy* has no metadata, because there was no space for any.
+//! A *bare copy* is a dead letter that has no rejection metadata, because there was no space for
+//! any.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

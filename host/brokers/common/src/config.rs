@@ -1,8 +1,5 @@
 //! Connections, sources and destinations as the configuration describes them. All of it is plain
 //! data, so the code that checks a whole configuration needn't know any broker.
-//!
-//! A *sink* is the code's word for a destination: a queue or topic that the host sends to. `native`
-//! is the table in a subscription that describes the broker's own dead-letter policy.
 
 use std::any::Any;
 use std::fmt;
@@ -379,7 +376,8 @@ impl SourceConfig {
     }
 }
 
-/// `native`: the broker's own dead-letter policy (C-15).
+/// A subscription's table `native`. A *native* policy or limit is one that the broker itself
+/// applies, unlike the host's `max_deliveries` and `dead_letter` (C-15).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NativePolicy {
     /// The maximum number of deliveries, including the first.

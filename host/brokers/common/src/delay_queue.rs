@@ -1,9 +1,8 @@
 //! Keeps deferred messages in the host until they are due, for brokers that can't delay a release.
 //!
-//! To *release* a message is to return it to its source for another delivery. A source that uses
-//! this queue reports the release as done immediately, so the message no longer counts towards the
-//! subscription's concurrency. The source tells the broker only when the delay ends. So if the host
-//! crashes, the broker still has the message, and at worst delivers it early.
+//! A source that uses this queue reports the release as done immediately, so the message no longer
+//! counts towards the subscription's concurrency. The source tells the broker only when the delay
+//! ends. So if the host crashes, the broker still has the message, and at worst delivers it early.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

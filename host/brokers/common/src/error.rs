@@ -1,5 +1,4 @@
-//! Failed calls to a broker, and what they mean for the pump, which is the part of the host that
-//! receives messages, calls handlers and then settles (removes or releases) each message.
+//! Failed calls to a broker, and what they mean for the pump.
 
 use std::time::Duration;
 

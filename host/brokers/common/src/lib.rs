@@ -74,6 +74,9 @@
 //!   their connections.
 //! - [`environment`] reads standard variables, and notices rotated credentials.
 //!
+//! `copy.rs` in `host/contract` explains the words for dead letters, such as copy and original.
+//! [`NativePolicy`] says what a native policy is.
+//!
 //! Imports point one way: from `broker` to `connection`, to `config`, to `settings` and `error`.
 
 pub mod attributes;
@@ -142,7 +145,7 @@ pub struct Timeouts {
     pub connect: Duration,
     /// Receiving, in addition to the time spent waiting for messages.
     pub poll_margin: Duration,
-    /// Settling, which means removing or releasing a message.
+    /// Settling a message.
     pub settle: Duration,
     /// Publishing.
     pub publish: Duration,

@@ -1,5 +1,5 @@
-//! The JSON format for the headers of a dead letter that its broker can't store as attributes
-//! (C-11).
+//! The JSON format for *packed* headers: those of a dead letter that its broker can't store as
+//! attributes (C-11).
 //!
 //! Pub/Sub and RocketMQ use it; SQS has a separate format. The JSON is an object with these
 //! optional fields:
