@@ -5,7 +5,7 @@
 //!
 //! The thread also handles a full disk. It keeps a *reserve*, which is a file that only occupies
 //! space. When the disk is full, the thread deletes that file and refuses new messages, so that the
-//! queues can still deliver and settle (remove or release) the messages that they have.
+//! queues can still deliver and settle the messages that they have.
 
 use std::fmt::Display;
 use std::fs::File;

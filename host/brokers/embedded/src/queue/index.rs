@@ -1,6 +1,5 @@
 //! The state of one queue: its messages, their leases and delays, and the order of the messages
-//! that share an ordering key. To *settle* a delivery is to remove its message, or to release it
-//! for another delivery.
+//! that share an ordering key.
 //!
 //! Nothing here waits, locks or uses the disk. A change that must reach the disk before anyone sees
 //! it has two steps. [`Index::take`] and [`Index::begin_settle`] reserve a message, and another

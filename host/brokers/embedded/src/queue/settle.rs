@@ -1,7 +1,6 @@
 //! Receipts, and the two steps of a settlement: [`begin`], and then [`confirm`] or [`cancel`].
 //!
-//! A *settlement* ends a delivery: it removes the message, or releases it for another delivery. The
-//! durable broker writes to the disk between the two steps.
+//! The durable broker writes to the disk between the two steps.
 
 use bytes::Bytes;
 use pumphouse_contract::ports::{Action, SettleFailure, Settlement};
