@@ -18,6 +18,9 @@
 //!   delay. It commits before it delivers, so a delivery is counted even if the host crashes.
 //! - A reader of dead letters lists the records there that were redriven or discarded.
 //!
+//! `Window` in `source/window.rs` explains a source's words: window, head, follower and restore.
+//! `Checkpoint` in `source/checkpoint.rs` is what a source commits.
+//!
 //! Each layer uses only the layers after it:
 //!
 //! 1. `broker` reads the configuration, and `connection` opens sources and sinks.

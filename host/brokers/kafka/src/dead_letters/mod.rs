@@ -3,9 +3,9 @@
 //! Kafka can't delete one record. So we *remove* a record by listing it in the metadata text of a
 //! commit, which belongs to a dedicated consumer group. Later readers skip the listed records.
 //!
-//! Records are removed by *jobs*, which redrive or discard dead letters for an operator. If the
-//! text has no room for another record, the removal fails. The host's store then remembers that the
-//! dead letter is dealt with, and a later job removes it.
+//! Jobs remove the records that they redrive or discard. If the text has no room for another
+//! record, the removal fails. The host's store then remembers that the dead letter is dealt with,
+//! and a later job removes it.
 //!
 //! A reader commits for that group without joining it, because a lock in the store already keeps
 //! jobs from running concurrently. A reader delivers each record once, so it needs no leases.

@@ -1,9 +1,5 @@
 //! What a source commits for a partition, so that another host can continue its work.
 //!
-//! A record is *settled* once the host has removed it, after an ack or a rejection. A *head* is the
-//! first unsettled record of its key, or an unsettled record without a key. The later records of a
-//! head's key are its *followers*.
-//!
 //! A checkpoint lists only the heads. A follower can't be settled before its head, so the next host
 //! knows that any record after a head with the same key is unsettled.
 
@@ -31,6 +27,7 @@ const MAX_HASHED_BYTES: usize = 1024;
 /// them wait for each other.
 pub(super) type KeyHash = u32;
 
+/// The state of a partition's window that a commit stores: above all, the list of its heads.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Checkpoint {
     /// The id of the topic that the checkpoint describes. Kafka files a commit under the topic's

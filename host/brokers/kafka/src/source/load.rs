@@ -1,6 +1,5 @@
 //! Finds where this host continues in a partition that the group has given to it, and which records
-//! were lost. It starts from the previous owner's *checkpoint*: the list of unfinished records in
-//! the group's last commit. All calls block.
+//! were lost. It starts from the previous owner's checkpoint. All calls block.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

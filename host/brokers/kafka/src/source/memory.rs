@@ -1,8 +1,4 @@
 //! Decides how far a subscription reads ahead, and divides its memory among its windows.
-//!
-//! A *window* keeps the unfinished records of one partition. When a partition moves to this host,
-//! its window first *restores* the records that the previous owner left unfinished, by reading them
-//! again. See `window.rs`.
 
 use std::time::Duration;
 

@@ -1,9 +1,8 @@
 //! Receives from a topic, as a member of a consumer group.
 //!
-//! The source keeps each partition's unfinished records in a *window*, and leases them as a queue
-//! would. Each commit stores a *checkpoint* of the window, from which another host can continue. A
-//! receive, an ack or a release (which gives a record back for a retry) returns only when Kafka has
-//! stored the new checkpoint.
+//! The source keeps each partition's unfinished records in a window, and leases them as a queue
+//! would. Each commit stores a checkpoint of the window, from which another host can continue. A
+//! receive, an ack or a release returns only when Kafka has stored the new checkpoint.
 //!
 //! Read `checkpoint.rs` and `window.rs` first, which do no I/O. `member/` and `load.rs` talk to
 //! Kafka, and `state.rs` connects them with this file.

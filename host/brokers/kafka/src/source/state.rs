@@ -1,8 +1,7 @@
 //! The state that a source shares with its member, the thread that takes part in the consumer
 //! group.
 //!
-//! Each partition has a *window* with its unfinished records. A receive, an ack or a release (which
-//! gives a record back for a retry) changes a window, wakes the thread, and waits for its
+//! A receive, an ack or a release changes a partition's window, wakes the thread, and waits for its
 //! [`PendingCommit`]. The thread sends one commit at a time, with all changes so far.
 
 use std::collections::BTreeMap;

@@ -1,14 +1,9 @@
-//! A *window* keeps the *unsettled* records of one partition: those that were read, but not yet
-//! acknowledged or rejected. There is no I/O and no clock here.
+//! Decides which record of a partition is delivered next, and restores that state from a
+//! checkpoint. There is no I/O and no clock here.
 //!
-//! A record that was read waits in the *backlog* until a receive reaches it. If no earlier record
-//! of its key is unsettled, it then becomes a *head* and is delivered. Otherwise it waits as a
-//! *follower* of its key's head.
-//!
-//! Each commit stores a *checkpoint*, which lists the heads. When the partition moves to another
-//! host, the new window first *restores* the old one from that checkpoint. It reads the heads and
-//! their followers again, and skips the settled records. It also reads the checkpoint's last record
-//! again. If that record has changed, the partition was truncated and written again.
+//! A restore reads the checkpoint's heads and their followers again, and skips the settled records.
+//! It also reads the checkpoint's last record again. If that record has changed, the partition was
+//! truncated and written again.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -57,6 +52,15 @@ pub(super) struct DeliveryId {
     pub(super) number: u32,
 }
 
+/// The *unsettled* records of one partition: those that were read, but not yet acknowledged or
+/// rejected.
+///
+/// A record that was read waits in the *backlog* until a receive reaches it. If it has no key, or
+/// no earlier record of its key is unsettled, it then becomes a *head* and is delivered. Otherwise
+/// it waits as a *follower* of its key's head.
+///
+/// When the partition moves to another host, the new window first *restores* the old one: it reads
+/// the records that the previous owner left unsettled again.
 pub(super) struct Window {
     /// The offset to read next.
     position: i64,

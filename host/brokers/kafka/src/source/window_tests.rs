@@ -1,6 +1,5 @@
-//! A window keeps a partition's unfinished records. A *head* is the first unfinished record of its
-//! key, and the key's later records are its *followers*. A new owner *restores* the window from the
-//! *checkpoint* in the last commit.
+//! Tests how a window delivers a partition's records, and how a new owner restores it from a
+//! checkpoint.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

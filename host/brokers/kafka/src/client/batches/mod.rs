@@ -2,8 +2,8 @@
 //!
 //! A sender chooses how far a batch expands: a few kilobytes can become a gigabyte. An unpacked
 //! batch lives until the consumer has polled its records, which is usually a moment later. But the
-//! source may then keep a record for hours in its *window*, the list of a partition's unfinished
-//! records. So the batch's largest record must also fit next to the host's other messages.
+//! source may then keep a record for hours in its window. So the batch's largest record must also
+//! fit next to the host's other messages.
 //!
 //! The client fetches a refused batch again, so a refusal loses nothing. All sizes are bytes.
 
@@ -101,9 +101,8 @@ impl Unpacker {
     }
 
     /// While this is set, a large record needn't wait for free memory. Set it while a window is
-    /// being *restored*, that is, while the host reads again the records that the partition's
-    /// previous owner left unfinished. Such a window frees no memory until it has all those
-    /// records, so two restores could otherwise wait for each other's memory forever.
+    /// being restored. Such a window frees no memory until it has all its unsettled records, so two
+    /// restores could otherwise wait for each other's memory forever.
     pub(crate) fn set_restoring(&self, is_restoring: bool) {
         self.is_restoring.store(is_restoring, Relaxed);
     }

@@ -11,8 +11,6 @@
 //!
 //! After an error that a retry can't fix, the thread joins again with a new client, and continues
 //! from the last commit.
-//!
-//! Each partition's unfinished records are kept in a *window*. A commit stores a list of them.
 
 mod read;
 mod rebalance;

@@ -1,5 +1,4 @@
-//! Moves records from the client into the *windows*, which keep each partition's unfinished
-//! records.
+//! Moves records from the client into their partitions' windows.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
