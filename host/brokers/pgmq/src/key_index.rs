@@ -1,6 +1,4 @@
-//! The index that finds the first message of an ordering key, however long the queue is. In a
-//! queue's table, `read_ct` is the number of deliveries, and `vt` the time at which a message is
-//! due.
+//! The index that finds the first message of an ordering key, however long the queue is.
 //!
 //! PostgreSQL uses the index only if a statement has exactly the expressions below. If you change
 //! one of them, rename the index, so that hosts don't rely on an existing index with the old

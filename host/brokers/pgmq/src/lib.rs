@@ -14,6 +14,8 @@
 //! A message is a row. A receive raises its `read_ct`, which is the delivery count. A lease or a
 //! delay sets `vt`, the time at which the message is due.
 //!
+//! To *print* a row is to convert its `jsonb` to text.
+//!
 //! Each layer uses only the layers after it:
 //!
 //! 1. `broker` reads the configuration, and `connection` opens sources and destinations.

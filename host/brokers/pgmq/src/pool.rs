@@ -151,8 +151,8 @@ pub(crate) fn column<'a, T: FromSql<'a>>(row: &'a Row, name: &str) -> Result<T, 
 
 fn login_error(error: LoginError) -> CallError {
     let kind = if error.is_denied { ErrorKind::Denied } else { ErrorKind::Unavailable };
-    // Name the configuration's key. The host may keep its own data (its store) on the same server
-    // with the same role, and those errors would look the same.
+    // Name the configuration's key. The host may keep its store on the same server with the same
+    // role, and those errors would look the same.
     CallError::new(kind, format!("pgmq.url: {}", error.text))
 }
 

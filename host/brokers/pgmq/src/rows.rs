@@ -1,10 +1,9 @@
 //! Leases rows and reads their text. A sender can put anything into a row, and that must neither
 //! stop the queue nor overload the server.
 //!
-//! To *print* a row is to convert its `jsonb` to text, which can fail or take long for a large row.
-//! A failed statement rolls back its leases, so the same rows would fail the next receive too. The
-//! statement that leases rows therefore prints only the small ones. A separate statement reads each
-//! large row after the commit.
+//! Printing can fail or take long for a large row. A failed statement rolls back its leases, so the
+//! same rows would fail the next receive too. The statement that leases rows therefore prints only
+//! the small ones. A separate statement reads each large row after the commit.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};

@@ -1,5 +1,5 @@
 //! Converts a message's headers to the JSON object in the column `headers`, and back. Each header
-//! is a field of the object. Headers that `jsonb` would change or refuse are *packed*: they are
+//! is a field of the object. Headers that `jsonb` would change or refuse are packed: they are
 //! stored together, as text, in the field `pumphouse`.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,6 +1,5 @@
 //! Tests that a row which is too large or too slow to read never stops its queue. The host copies
-//! such a row to the queue's archive table, and delivers it with an empty body, as undecodable. To
-//! *print* a row is to convert its `jsonb` to text.
+//! such a row to the queue's archive table, and delivers it with an empty body, as undecodable.
 
 use std::time::Duration;
 

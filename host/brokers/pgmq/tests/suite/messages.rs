@@ -1,5 +1,5 @@
 //! Tests how messages are stored in the table, and that unusual bodies, headers and rows do no
-//! harm. A *copy* is a dead letter.
+//! harm.
 
 use std::time::Duration;
 
