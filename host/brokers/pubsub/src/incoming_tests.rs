@@ -1,5 +1,5 @@
-//! Tests the conversion of received messages. A *copy* is a dead letter. Headers that Pub/Sub can't
-//! store as attributes are *packed* into JSON, in the attribute `PACKED`.
+//! Tests the conversion of received messages. That includes dead letters with packed headers, in
+//! the attribute `PACKED`.
 
 use std::time::Duration;
 

@@ -17,10 +17,12 @@
 //!
 //! - The delivery count is `delivery_attempt`. Pub/Sub reports it only for subscriptions with a
 //!   dead-letter policy, and it can be too high (C-3).
-//! - A *release* gives a message back for a later delivery. It is a `ModifyAckDeadline` request,
-//!   with a delay of at most 600 seconds.
+//! - A release is a `ModifyAckDeadline` request, with a delay of at most 600 seconds.
 //! - A dead letter carries its metadata as attributes. `outgoing.rs` describes how it stores
 //!   headers that can't be attributes.
+//!
+//! A stream buffers its messages in a `Backlog`, which has a `Lane` for each ordering key. Both
+//! types are in the folder `stream`.
 //!
 //! Each layer uses only the layers after it:
 //!

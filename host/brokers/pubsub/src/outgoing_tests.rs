@@ -1,6 +1,5 @@
-//! Tests the conversion of messages for publishing. A *copy* is a dead letter. In these tests, it
-//! has eight attributes with rejection metadata, and usually one with its content type. Headers
-//! that can't be attributes are *packed* into JSON.
+//! Tests the conversion of messages for publishing. In these tests, a dead letter has eight
+//! attributes with rejection metadata, and usually one with its content type.
 
 use std::collections::BTreeMap;
 

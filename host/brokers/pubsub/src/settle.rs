@@ -1,5 +1,4 @@
-//! *Settles* deliveries in batches: acknowledges their messages, or *releases* them for a later
-//! delivery. Each message of a batch can fail separately.
+//! Acknowledges and releases messages in batches. Each message of a batch can fail separately.
 
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;

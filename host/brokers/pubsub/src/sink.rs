@@ -31,7 +31,7 @@ impl PubsubSink {
     }
 
     async fn send(&self, message: Outgoing) -> Result<String, PublishError> {
-        // Only a dead letter, which is a copy of the rejected message, has rejection metadata.
+        // Only a dead letter has rejection metadata.
         let is_copy = message.rejection.is_some();
         let to_error = |error: CallError| {
             let error = error.refused_only_if(|status| {

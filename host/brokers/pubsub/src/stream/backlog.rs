@@ -1,7 +1,5 @@
-//! The buffer of a stream: the messages that Pub/Sub has pushed, and that the host hasn't yet
-//! acknowledged or *released* (given back for a later delivery). It decides which can be delivered
-//! to a handler, which must be released together, and which leases must be extended. The messages
-//! of each ordering key form a *lane* (see `lane.rs`).
+//! Decides which of a stream's buffered messages can be delivered to a handler, which must be
+//! released together, and which leases must be extended.
 //!
 //! This module makes no calls. It returns the messages that must be released, and callers release
 //! them in that order.
@@ -95,6 +93,8 @@ pub(crate) enum LeaseState {
     Active,
 }
 
+/// The buffer of a stream: the messages that Pub/Sub has pushed, and that the host hasn't yet
+/// acknowledged or released.
 #[derive(Debug)]
 pub(crate) struct Backlog {
     capacity: usize,

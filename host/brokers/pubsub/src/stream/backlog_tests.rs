@@ -1,7 +1,6 @@
 //! Tests the buffer of a stream. `push` adds messages as Pub/Sub sends them, and `take` hands them
-//! to the host. To *release* a message is to give it back to Pub/Sub, for a later delivery.
-//! Messages are named by their ack ids: `a1` is the first delivery of message `a`, and `a2` the
-//! second. Times are in seconds.
+//! to the host. Messages are named by their ack ids: `a1` is the first delivery of message `a`, and
+//! `a2` the second. Times are in seconds.
 
 use std::time::Duration;
 

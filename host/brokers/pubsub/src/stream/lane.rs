@@ -1,9 +1,7 @@
-//! A *lane* has the buffered messages of one ordering key, or a single message that has no order.
-//! It delivers one message at a time.
+//! Keeps the order of one key's buffered messages, by delivering one at a time.
 //!
-//! The host sometimes *releases* messages: it gives them back to Pub/Sub, which pushes them again
-//! after a delay. The lane remembers them as a *gap* until they return, so that later messages of
-//! the key can't overtake them.
+//! Pub/Sub pushes released messages again after a delay. The lane remembers them as a `Gap` until
+//! they return, so that later messages of the key can't overtake them.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -142,6 +140,7 @@ pub(crate) struct PendingRelease {
     pub(crate) overflowed: Vec<String>,
 }
 
+/// The buffered messages of one ordering key, or a single message that has no order.
 #[derive(Debug, Default)]
 pub(crate) struct Lane {
     pub(crate) queue: VecDeque<PushedMessage>,

@@ -1,5 +1,4 @@
-//! Extends the leases of buffered messages, and *releases* messages that can't stay in the buffer:
-//! gives them back to Pub/Sub for a later delivery.
+//! Extends the leases of buffered messages, and releases messages that can't stay in the buffer.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;

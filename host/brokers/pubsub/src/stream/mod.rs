@@ -1,6 +1,5 @@
 //! Receives messages with `StreamingPull`. The service pushes them, and a buffer keeps them until
-//! the host asks for them. To *release* a message is to give it back to the service, for a later
-//! delivery.
+//! the host asks for them.
 //!
 //! - [`lane`] and [`backlog`] are the buffer. They decide which message is next, and which must be
 //!   released together. They make no calls.

@@ -1,5 +1,4 @@
-//! Tests publishing, against Google's emulator. A *copy* is the dead letter that the host writes
-//! for a rejected message, its *original*.
+//! Tests publishing, against Google's emulator.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,5 +1,4 @@
-//! Tests *settling* messages, against Google's emulator: acknowledging them, or releasing them for
-//! a later delivery.
+//! Tests acknowledging and releasing messages, against Google's emulator.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Streams against a scripted server: which messages are buffered, which are *released* (given back
-//! for a later delivery) together, and how a stream continues after it ends.
+//! Streams against a scripted server: which messages are buffered, which are released together, and
+//! how a stream continues after it ends.
 
 use std::time::Duration;
 
