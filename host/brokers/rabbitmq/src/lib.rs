@@ -10,18 +10,17 @@
 //! assert_eq!(brokers.keys(), ["rabbitmq"]);
 //! ```
 //!
-//! The *host* is the Pumphouse process. It receives messages from a *source*, passes them to
-//! handlers in *calls*, and publishes to *sinks* (also called destinations). To *settle* a delivery
-//! is to tell RabbitMQ to remove the message or to return it to the queue.
+//! The design follows from how RabbitMQ behaves:
 //!
-//! - A *lease* is the time for which a delivered message belongs to this host. On RabbitMQ, it
-//!   lasts as long as the connection that delivered the message.
-//! - A *deferred* message is one that waits for a retry. RabbitMQ can't delay it, so the host keeps
-//!   it unsettled, and returns it to the queue when its delay is over.
+//! - A lease lasts as long as the connection that delivered the message.
+//! - RabbitMQ can't delay a deferred message, so the host keeps it unsettled, and returns it to the
+//!   queue when its delay is over.
 //! - A quorum queue counts deliveries, but a classic queue doesn't. On a classic queue, the host
 //!   can *republish* a deferred message: it publishes a copy that carries the count, and removes
-//!   the original.
+//!   the original. Otherwise it *requeues* the message: it hands the delivery back to RabbitMQ.
 //! - During a memory or disk *alarm*, RabbitMQ still delivers messages, but accepts none.
+//!
+//! `amqp/mod.rs` explains the protocol's words, such as link and credit.
 //!
 //! Each layer uses only the layers after it:
 //!

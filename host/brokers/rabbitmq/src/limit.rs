@@ -5,9 +5,10 @@
 //! If a message still gets close to the limit, the source republishes it. The copy is a new message
 //! to the queue, so the queue counts its deliveries from zero.
 //!
-//! A limit comes from the queue's arguments, or from a *policy*, which the host sees only if
-//! `management_port` is set. In a subscription's table `native`, an operator can state the limit,
-//! and the queue to which RabbitMQ moves messages that exceed it.
+//! A limit comes from the queue's arguments, or from a *policy*, RabbitMQ's way to change a queue's
+//! settings at any time. The host sees policies only if `management_port` is set. In a
+//! subscription's table `native`, an operator can state the limit, and the queue to which RabbitMQ
+//! moves messages that exceed it.
 
 use pumphouse_contract::decide::MAX_UNFINISHED_CALLS;
 use pumphouse_contract::{TextError, text_error};

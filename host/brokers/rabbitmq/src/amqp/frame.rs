@@ -30,9 +30,9 @@ pub(super) const MODIFIED: u64 = 0x27;
 pub(super) const MAX_FRAME_BYTES: u32 = 128 << 10;
 /// The size of the frames into which RabbitMQ splits a message.
 pub(super) const INCOMING_FRAME_BYTES: u32 = 16 << 10;
-/// The session's *window*: how many transfer frames RabbitMQ may send until we allow more. At
-/// `INCOMING_FRAME_BYTES` each, that is 8 MiB. We renew the window when half of it is used, so a
-/// stream of small messages doesn't have to wait for the renewal.
+/// The session's window for the frames that RabbitMQ sends. At `INCOMING_FRAME_BYTES` each, that is
+/// 8 MiB. We renew the window when half of it is used, so a stream of small messages doesn't have
+/// to wait for the renewal.
 pub(super) const INCOMING_WINDOW: u32 = 512;
 /// How many transfer frames we announce that we may send. We don't want to limit ourselves, so the
 /// number is huge. RabbitMQ limits us with its own window.

@@ -1,9 +1,16 @@
 //! The part of AMQP 1.0 that we need for RabbitMQ. ADR 86 says why we use no library.
 //!
-//! A [`Session`] is one connection with one AMQP session. A *link* carries messages in one
-//! direction, to or from one address. A session has a link for sending, a link for receiving, or
-//! both. Any error ends the links, the session and the connection. RabbitMQ then requeues all
-//! unsettled messages.
+//! A [`Session`] is one connection with one AMQP session. A session has a link for sending, a link
+//! for receiving, or both. Any error ends the links, the session and the connection. RabbitMQ then
+//! requeues all unsettled messages.
+//!
+//! - A *link* carries messages in one direction, to or from one address.
+//! - A link's *credit* says how many more messages its sender may send. The receiver grants it in a
+//!   *flow* frame.
+//! - A *drain* takes unused credit back: RabbitMQ sends the messages that it has, and then confirms
+//!   that no more are in flight.
+//! - The session's *window* says how many more transfer frames a sender may send.
+//! - Received messages wait in our *inbox* until a receive takes them.
 //!
 //! Start at `session.rs`. `sender.rs` and `receiver.rs` have the state of the links, `handshake.rs`
 //! opens the connection, and the other files convert bytes.

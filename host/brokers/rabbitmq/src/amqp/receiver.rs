@@ -1,17 +1,14 @@
 //! The link that receives messages.
 //!
-//! A *receive* is one request of the host for messages. RabbitMQ sends one message for each unit of
-//! *credit*, which we grant in a *flow* frame. We grant only as much as the waiting receives ask
-//! for, so the host gets only messages that it has room to handle now (C-18). Received messages
-//! wait in the *inbox* until a receive takes them.
+//! We grant only as much credit as the waiting receives ask for, so the host gets only messages
+//! that it has room to handle now (C-18).
 //!
 //! If a receive leaves credit unused, we keep that credit for the next receive, because a quorum
-//! queue writes each change of credit to its disks. A *drain* takes unused credit back: RabbitMQ
-//! sends the messages that it has, and then confirms that no more are in flight.
+//! queue writes each change of credit to its disks.
 //!
-//! Credit limits the number of messages, but not their size. The session's *window* limits the
-//! bytes, because it counts frames. While the inbox is full, we don't renew the window, so RabbitMQ
-//! holds back the other messages that it has assigned to us.
+//! Credit limits the number of messages, but not their size. The session's window limits the bytes,
+//! because it counts frames. While the inbox is full, we don't renew the window, so RabbitMQ holds
+//! back the other messages that it has assigned to us.
 
 use std::collections::VecDeque;
 use std::mem;

@@ -1,7 +1,6 @@
 //! The state of the AMQP link that sends messages to RabbitMQ.
 //!
-//! RabbitMQ limits us in two ways. The link's *credit* says how many more messages we may send, and
-//! the session's *window* says how many more frames. Messages wait here until both allow them.
+//! Messages wait here until both the link's credit and the session's window allow them.
 
 use std::collections::{HashMap, VecDeque};
 

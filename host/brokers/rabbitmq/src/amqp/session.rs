@@ -1,10 +1,5 @@
 //! An AMQP session on its own connection to RabbitMQ, and the task that runs it.
 //!
-//! A session has *links*, each of which carries messages in one direction. RabbitMQ sends one
-//! message for each unit of *credit* that we grant in a *flow* frame, and a *drain* takes unused
-//! credit back. The *window* limits the number of frames. Received messages wait in the *inbox*
-//! until a receive takes them. `receiver.rs` has the details.
-//!
 //! Callers change the shared [`State`], which appends frames to its output buffer. The session's
 //! background task writes those frames to the socket. It also reads RabbitMQ's frames, applies them
 //! to the state, and wakes the callers. All methods are cancel-safe.

@@ -1,8 +1,7 @@
 //! A delivery that the host hasn't settled yet, and how to return it to RabbitMQ's queue.
 //!
-//! Usually we *requeue* it, which hands the delivery back. We can also *republish* it: publish a
-//! copy and remove the original, so that RabbitMQ counts its deliveries from zero again. Until its
-//! retry is due, a message waits in a *delay queue* in the host's memory.
+//! Usually we requeue it. We can also republish it, so that RabbitMQ counts its deliveries from
+//! zero again. Until its retry is due, a message waits in a delay queue in the host's memory.
 
 use std::time::Duration;
 

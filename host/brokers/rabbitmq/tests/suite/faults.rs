@@ -1,7 +1,4 @@
 //! Tests sources and sinks when connections, queues and servers fail.
-//!
-//! A *receipt* identifies a delivery when the host settles it. During a memory or disk *alarm*,
-//! RabbitMQ still delivers messages, but accepts none.
 
 use std::time::Duration;
 

@@ -1,6 +1,5 @@
 //! Tests that the host obeys the arguments and policies that a queue's owner has set, or else
-//! refuses the queue. A *policy* is RabbitMQ's way to change a queue's settings at any time. The
-//! host sees policies only if `management_port` is set.
+//! refuses the queue. The host sees policies only if `management_port` is set.
 
 use std::time::Duration;
 

@@ -1,8 +1,6 @@
 //! Tests receiving: credit, delays, large messages, and messages without ids.
 //!
-//! *Credit* is the number of messages that RabbitMQ may send to a source. To *republish* a message
-//! is to replace it with a copy in the same queue. A prefix such as `c_18` in a test's name refers
-//! to a rule in `docs/how-it-works/rules.md`.
+//! A prefix such as `c_18` in a test's name refers to a rule in `docs/how-it-works/rules.md`.
 
 use std::time::{Duration, Instant};
 

@@ -1,6 +1,6 @@
 //! Tests the repair of messages of AMQP 0-9-1 that RabbitMQ can't convert to AMQP 1.0. Such a
-//! *faulty* message crashes the session, which also requeues its *neighbours*: the valid messages
-//! that were being delivered with it.
+//! message crashes the session, which also requeues its *neighbours*: the valid messages that were
+//! being delivered with it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

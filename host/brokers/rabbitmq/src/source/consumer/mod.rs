@@ -1,9 +1,9 @@
 //! Receives messages on one connection, and tracks each delivery until it is settled.
 //!
-//! When the host *releases* a message for a retry, the message waits in a delay queue in memory. It
+//! When the host releases a message for a retry, the message waits in a delay queue in memory. It
 //! then goes back to RabbitMQ's queue in one of two ways. Usually we tell RabbitMQ that the
-//! delivery failed. Or we *republish* the message: we publish a copy with its count and its id, and
-//! remove the original when RabbitMQ has confirmed the copy.
+//! delivery failed. Or we republish the message with its count and its id. We remove the original
+//! only when RabbitMQ has confirmed the copy.
 //!
 //! If RabbitMQ doesn't accept the copy, the original stays unsettled, and the next receive gets the
 //! copy from our memory. So the handler still runs and the count still rises, even if the queue is

@@ -1,8 +1,5 @@
 //! The background tasks of a consumer. They return messages to the queue: deferred messages, and
 //! messages that RabbitMQ has sent but that no receive has taken.
-//!
-//! To *requeue* a message is to hand its delivery back to RabbitMQ. To *republish* it is to publish
-//! a copy and remove the original, which resets the queue's count of deliveries.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
