@@ -1,6 +1,4 @@
-//! Decides when a source searches for entries that are *due*, which means that their lease or delay
-//! has ended. It must search the group's *pending* entries: those that were delivered but not
-//! acknowledged.
+//! Decides when a source searches the group's pending entries for those that are due.
 //!
 //! Redis can't sort pending entries by the time since their last delivery. So a search reads all of
 //! them, and blocks the server for about 10 ms per 100,000. A source therefore searches only once a

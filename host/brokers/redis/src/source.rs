@@ -1,8 +1,4 @@
-//! Receives the entries of a consumer group, and settles them: acknowledges them, or releases them
-//! for another delivery.
-//!
-//! An entry is *pending* from its delivery until its acknowledgement, and *due* when its lease or
-//! delay has ended. A *search* looks for due entries among the pending ones.
+//! Receives the entries of a consumer group, and settles them.
 
 use std::sync::Arc;
 use std::time::Duration;
