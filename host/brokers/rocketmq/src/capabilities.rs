@@ -4,7 +4,7 @@ use pumphouse_contract::ports::{Capabilities, Counter, Ordering};
 
 use crate::Kind;
 
-/// Maximum number of messages in one *pop*, RocketMQ's request that receives and leases messages.
+/// Maximum number of messages in one pop.
 pub(crate) const MAX_RECEIVE_BATCH: usize = 32;
 
 /// Maximum number of concurrent acks and releases. The host sends each as a separate request, to

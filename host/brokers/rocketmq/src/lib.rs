@@ -1,6 +1,9 @@
 //! Reads and writes normal and FIFO topics of Apache RocketMQ 5, with its POP protocol. A *pop* is
 //! a request that receives messages, and hides them from other readers for an *invisible time*.
 //!
+//! RocketMQ calls each server of a cluster a *broker*, and an ordering key a *message group*. A
+//! topic's *route*, which the name server provides, lists the topic's brokers and queues.
+//!
 //! [`Rocketmq`] is the connection. It opens a topic and a consumer group as a `Source`, and a topic
 //! as a `Sink`. [`Provision`] says whether it first creates or checks the topic and the group. This
 //! crate doesn't retry acks, releases or publishes, because its caller, the message loop in

@@ -1,6 +1,4 @@
-//! Requests that read and create topics and consumer groups. RocketMQ calls each server of a
-//! cluster a *broker*. A topic's *route*, which the name server provides, lists the brokers that
-//! have the topic.
+//! Requests that read and create topics and consumer groups.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

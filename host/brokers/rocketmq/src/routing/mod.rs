@@ -1,9 +1,8 @@
 //! Finds the brokers of a topic through the name server, and avoids those that have failed.
 //!
-//! A topic's *route* lists its brokers and queues. Sources and sinks cache routes differently. A
-//! source ([`read`]) keeps a route that the name server has lost, because it still has to
-//! acknowledge or release the messages that it has received. A sink ([`write`](mod@write)) reports
-//! a deleted topic immediately (C-13).
+//! Sources and sinks cache routes differently. A source ([`read`]) keeps a route that the name
+//! server has lost, because it still has to acknowledge or release the messages that it has
+//! received. A sink ([`write`](mod@write)) reports a deleted topic immediately (C-13).
 
 mod failed;
 pub(crate) mod read;

@@ -1,5 +1,4 @@
-//! Finds the brokers of a topic that a source reads. The name server lists them in the topic's
-//! *route*, which this module caches.
+//! Finds the brokers of a topic that a source reads, and caches the topic's route.
 
 use std::sync::Arc;
 use std::time::Duration;

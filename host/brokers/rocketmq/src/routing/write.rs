@@ -1,5 +1,5 @@
 //! Chooses the queue to which a message is published. A topic has several queues, which can be on
-//! different brokers. The name server lists them in the topic's *route*, which this module caches.
+//! different brokers. This module caches the route that lists them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

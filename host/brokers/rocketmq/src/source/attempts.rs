@@ -1,4 +1,4 @@
-//! Repeats pops (requests for messages) on a FIFO topic if their response was lost.
+//! Repeats pops on a FIFO topic if their response was lost.
 //!
 //! The broker has leased the messages in the lost response, which blocks their queue until the
 //! lease ends. But each pop has an *attempt id*. A pop that repeats the id gets those messages

@@ -1,5 +1,4 @@
-//! Receives, acknowledges and releases the messages of a topic. A *pop* is RocketMQ's request that
-//! receives and leases messages.
+//! Receives, acknowledges and releases the messages of a topic.
 
 mod attempts;
 mod pop;

@@ -1,4 +1,4 @@
-//! Receives messages from one broker. RocketMQ calls that request a *pop*.
+//! Pops messages from one broker.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! *Settles* deliveries: acknowledges their messages, or *releases* them for a later delivery.
+//! Acknowledges and releases messages.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

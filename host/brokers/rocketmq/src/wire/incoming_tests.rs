@@ -151,8 +151,8 @@ fn a_body_that_cannot_be_read_is_undecodable() {
     }
 }
 
-/// A *copy* is a dead letter. Headers that can't be properties, such as the reserved `WAIT`, are
-/// stored as JSON in the property `pumphouse`. A space stands for an empty body.
+/// Headers that can't be properties, such as the reserved `WAIT`, are stored as JSON in the
+/// property `pumphouse`. A space stands for an empty body.
 #[test]
 fn c_7_copies_are_unpacked() {
     let properties = [

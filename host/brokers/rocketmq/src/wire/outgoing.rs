@@ -2,8 +2,8 @@
 //!
 //! The properties of a message have at most 32,767 bytes together, of which we leave 1,024 for the
 //! broker's own properties. Properties are texts without the characters U+0001 and U+0002. RocketMQ
-//! drops empty ones and reserves some names. A dead letter is a *copy* of the rejected *original*,
-//! and must not be refused. So these steps change it to fit:
+//! drops empty ones and reserves some names. A dead letter must not be refused. So these steps
+//! change it to fit:
 //!
 //! 1. Some parts are omitted: delivery counters of other brokers, and empty metadata. A source that
 //!    reads dead letters adds the empty metadata again. The properties with which RocketMQ
@@ -11,14 +11,13 @@
 //!    so the copy doesn't have them.
 //! 2. Long metadata is shortened and ends with `…`: the rejection's description has at most 4,096
 //!    bytes, each other text 1,024. U+0001 and U+0002 become U+FFFD.
-//! 3. Some headers are *packed* into a JSON object in the property `pumphouse`: binary ones, empty
+//! 3. Some headers are packed into a JSON object in the property `pumphouse`: binary ones, empty
 //!    ones, those with U+0001 or U+0002, and those without a name or with a reserved or repeated
 //!    name. The object's list `headers` has each one as
 //!    `["name", "String" | "Number" | "Binary", "text or base64"]`. Its list `numbers` names the
-//!    properties that are numbers. An ordering key, which RocketMQ calls a *message group*, is
-//!    replaced by its hash if it has U+0001, U+0002 or more than 1,024 bytes. The object's
-//!    `orderingKey` then has the real key. On a FIFO topic, a copy without a key gets its
-//!    deduplication id as its group, and `orderingKey` is empty.
+//!    properties that are numbers. An ordering key is replaced by its hash if it has U+0001, U+0002
+//!    or more than 1,024 bytes. The object's `orderingKey` then has the real key. On a FIFO topic,
+//!    a copy without a key gets its deduplication id as its group, and `orderingKey` is empty.
 //! 4. If the properties are still too large, the largest headers are packed as well. `KEYS`,
 //!    `TAGS`, `content-type`, `type`, `traceparent` and `tracestate` are packed last. The JSON then
 //!    follows the body, and `pumphouse` is `{"behindBody": n}` with its length in bytes.
@@ -99,14 +98,14 @@ pub(crate) fn encode(
     id: &str,
 ) -> Result<WireMessage, TextError> {
     let key = message.ordering_key.as_deref().unwrap_or_default();
-    // Choose the message group, which is RocketMQ's ordering key. A FIFO topic requires one, so a
-    // message without a key gets its deduplication id or its id. If two handlers reject the same
-    // message, their dead letters have different deduplication ids. So they get different groups,
-    // and neither waits behind the other.
+    // Choose the message group. A FIFO topic requires one, so a message without a key gets its
+    // deduplication id or its id. If two handlers reject the same message, their dead letters have
+    // different deduplication ids. So they get different groups, and neither waits behind the
+    // other.
     //
     // A key that is too long is replaced by its hash. A dead letter then stores the original key
-    // too. A *bare copy*, a dead letter that had no room for any metadata, has nowhere to store it.
-    // So it uses the long key as its group.
+    // too. A bare copy has no metadata, and thus nowhere to store it. So it uses the long key as
+    // its group.
     let group = match (key, metadata_to_send(&message)) {
         ("", _) if kind == Kind::Normal => None,
         ("", _) => Some(to_group(message.deduplication_id.as_deref().unwrap_or(id))),

@@ -1,6 +1,5 @@
-//! Tests the conversion of messages for publishing. A *copy* is a dead letter. In these tests, it
-//! has eight properties with rejection metadata. Headers that can't be properties are *packed* into
-//! JSON. A *group* is RocketMQ's ordering key.
+//! Tests the conversion of messages for publishing. In these tests, a dead letter has eight
+//! properties with rejection metadata.
 
 use proptest::prelude::*;
 use pumphouse_broker_common::attributes::{EMPTY, ENCODING, PACKED};

@@ -1,11 +1,11 @@
 //! Our receipts contain everything that an ack or a release needs: RocketMQ's own receipt
 //! (`POP_CK`), and the end of the lease by our own clock.
 //!
-//! RocketMQ's receipt describes the *pop*, the request that received the message. Its parts are
-//! separated by spaces: the first offset that the pop got from this queue, the time of the pop, the
-//! length of the lease, the broker's internal queue for redeliveries ("revive queue"), the topic's
-//! `Origin`, the broker's name, the queue, and the message's offset. Times are in milliseconds, by
-//! the broker's clock.
+//! RocketMQ's receipt describes the pop that received the message. Its parts are separated by
+//! spaces: the first offset that the pop got from this queue, the time of the pop, the length of
+//! the lease, the broker's internal queue for redeliveries ("revive queue"), the topic's `Origin`,
+//! the broker's name, the queue, and the message's offset. Times are in milliseconds, by the
+//! broker's clock.
 
 use std::time::Duration;
 

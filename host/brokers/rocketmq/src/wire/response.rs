@@ -1,5 +1,4 @@
-//! Decodes the response to a pop (a request for messages), and builds a receipt for each message in
-//! it.
+//! Decodes the response to a pop, and builds a receipt for each message in it.
 
 use bytes::{Buf, Bytes};
 use pumphouse_contract::{BrokerCount, Delivery, Lease};

@@ -1,7 +1,6 @@
-//! Tests decoding the response to a *pop*, RocketMQ's request for messages. A receipt has these
-//! parts: the first offset that the pop got from the queue, the pop's time, the lease, an internal
-//! queue, 0 for the topic or 1 for its retry topic, the broker, the queue, and the message's
-//! offset.
+//! Tests decoding the response to a pop. A receipt has these parts: the first offset that the pop
+//! got from the queue, the pop's time, the lease, an internal queue, 0 for the topic or 1 for its
+//! retry topic, the broker, the queue, and the message's offset.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! Tests receiving while requests or servers fail. A *pop* is RocketMQ's request for messages. To
-//! *settle* a message is to acknowledge it, or to *release* it for a later delivery.
+//! Tests receiving while requests or servers fail.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};

@@ -112,9 +112,9 @@ async fn fill(fixture: &Fixture, queue: u32, bodies: &[&str]) {
     }
 }
 
-/// A pop (a request for messages) can return several messages of one queue. If the first is
-/// deferred, the others must be given back too, and all their counts rise. This is why the host
-/// asks a FIFO topic for one message at a time (C-18).
+/// A pop can return several messages of one queue. If the first is deferred, the others must be
+/// given back too, and all their counts rise. This is why the host asks a FIFO topic for one
+/// message at a time (C-18).
 #[tokio::test]
 async fn c_18_a_fifo_pop_raises_the_counts_of_all_its_messages() {
     let fixture = Fixture::open(Kind::Fifo).await;

@@ -1,4 +1,4 @@
-//! Tests *settling* messages: acknowledging them, or releasing them for a later delivery.
+//! Tests acknowledging and releasing messages.
 
 use std::time::{Duration, Instant};
 

@@ -1,6 +1,5 @@
-//! Tests that published messages arrive unchanged, above all dead letters. A *copy* is the dead
-//! letter of a rejected message, its *original*. It adds eight or nine headers with rejection
-//! metadata.
+//! Tests that published messages arrive unchanged, above all dead letters. A dead letter adds eight
+//! or nine headers with rejection metadata.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
