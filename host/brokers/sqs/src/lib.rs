@@ -16,8 +16,8 @@
 //!
 //! - The delivery count is `ApproximateReceiveCount` minus one. It can be too high, because SQS
 //!   also counts a receive whose response was lost (C-3).
-//! - A *release* gives a message back for a later delivery. It is a `ChangeMessageVisibility`
-//!   request. SQS allows a message to stay invisible for 12 hours after its receive.
+//! - A release is a `ChangeMessageVisibility` request. SQS allows a message to stay invisible for
+//!   12 hours after its receive.
 //! - A dead letter has its metadata in one attribute, `pumphouse`.
 //!
 //! [`StsClient`] assumes the handlers' roles. It is here because it shares the SDK and its setup.

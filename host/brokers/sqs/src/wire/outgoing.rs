@@ -2,8 +2,8 @@
 //! limit.
 //!
 //! A dead letter has its rejection metadata in one attribute with JSON. Headers that don't fit are
-//! *packed* into that JSON too. A *bare copy* is a dead letter that has no space for the JSON, and
-//! so has only what the original had.
+//! packed into that JSON too. If there is no space for the JSON, the dead letter is a bare copy,
+//! with only what the original had.
 
 use std::time::Duration;
 

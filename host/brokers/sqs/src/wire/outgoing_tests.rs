@@ -1,6 +1,5 @@
-//! Tests the conversion of messages for publishing. A *copy* is a dead letter. Its rejection
-//! metadata is JSON in the attribute `PACKED`, and headers that can't be attributes are *packed*
-//! into that JSON too.
+//! Tests the conversion of messages for publishing. A dead letter's rejection metadata is JSON in
+//! the attribute `PACKED`, and headers that can't be attributes are packed into that JSON too.
 
 use bytes::Bytes;
 use proptest::prelude::*;

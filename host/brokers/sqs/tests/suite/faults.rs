@@ -1,5 +1,4 @@
-//! Failures between the host and SQS, simulated by a proxy in front of two emulators. To *settle* a
-//! message is to delete it, or to *release* it for a later delivery.
+//! Failures between the host and SQS, simulated by a proxy in front of two emulators.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,4 @@
-//! Tests publishing, against two emulators of SQS: fauxqs and ElasticMQ. A "copy" is the dead
-//! letter that the host writes for a rejected message.
+//! Tests publishing, against two emulators of SQS: fauxqs and ElasticMQ.
 
 use std::time::Duration;
 
