@@ -160,8 +160,8 @@ impl Connector {
         dns_error("no public address found")
     }
 
-    /// Looks up the server's addresses. Fails if one of them is reserved, which means that no rule
-    /// can allow it. The host's admin address is an example.
+    /// Looks up the server's addresses. Fails if one of them is reserved, such as the host's admin
+    /// address.
     async fn resolve(&self, server: &GrantedServer<'_>) -> Result<Vec<IpAddr>, DialError> {
         let addresses = self.resolver.resolve(server.host).await?;
         self.reserved.check(server.host, server.port, &addresses, &self.resolver).await?;
