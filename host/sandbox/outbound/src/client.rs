@@ -1,5 +1,5 @@
-//! Creates each handler's HTTP and TCP clients. They live in a *worker*, the confined process that
-//! runs one tenant's handlers and gets its sockets from the host.
+//! Creates each handler's HTTP and TCP clients. They live in a worker, which gets its sockets from
+//! the host.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, Weak};

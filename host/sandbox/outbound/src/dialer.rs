@@ -1,5 +1,5 @@
-//! The interface through which a worker gets sockets from the host. A worker is the confined
-//! process that runs a tenant's handlers, and can't open sockets itself.
+//! The interface through which a worker gets sockets from the host, because it can't open them
+//! itself. Asking for a socket is called *dialing*.
 
 use std::any::Any;
 use std::fmt;

@@ -1,5 +1,5 @@
-//! Sends one HTTP request of a handler (the *guest*), and receives its response. Checks the request
-//! against the handler's grant first, and answers some requests without a network.
+//! Sends one HTTP request of a guest, and receives its response. Checks the request against the
+//! handler's grant first, and answers some requests without a network.
 
 use std::future::{pending, ready};
 use std::sync::Arc;

@@ -1,7 +1,6 @@
-//! Outgoing HTTP and TCP for handlers. This crate runs only in a *worker*: the confined process
-//! that runs one tenant's handlers, and that the host doesn't trust. A *guest* is a handler's
-//! WebAssembly code. In comments that contrast the guest with "the host", the host is the native
-//! code around the guest, which includes this crate.
+//! Outgoing HTTP and TCP for handlers. This crate runs only in a worker, which the host doesn't
+//! trust. In comments that contrast the guest with "the host", the host is the native code around
+//! the guest, which includes this crate.
 //!
 //! Guests use `wasi:http` (`wasi`) or the simpler `pumphouse:handler/http` (`fetch`). Our runtimes for
 //! JavaScript, Python and Go prefer `pumphouse:requests` (`requests`), which needs fewer host calls.

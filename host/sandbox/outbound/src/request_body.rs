@@ -1,6 +1,6 @@
-//! The body of an outgoing request, which a handler (the *guest*) writes. This module makes sure
-//! that the body is as long as its `content-length` announces. Otherwise the server would take a
-//! part of one request for another request.
+//! The body of an outgoing request, which a guest writes. This module makes sure that the body is
+//! as long as its `content-length` announces. Otherwise the server would take a part of one request
+//! for another request.
 
 use std::pin::Pin;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! The body of a response, as a handler (the *guest*) reads it. The host reads only a little ahead
-//! of the guest, so the body's size needs no limit.
+//! The body of a response, as a guest reads it. The host reads only a little ahead of the guest, so
+//! the body's size needs no limit.
 
 use std::pin::Pin;
 use std::sync::Arc;

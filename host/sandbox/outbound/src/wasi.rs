@@ -1,6 +1,6 @@
-//! Implements `wasi:http` for a handler (the *guest*), with the settings and limits of its current
-//! call. The crate `wasmtime-wasi-http`, called "the library" below, provides the interface's
-//! types. This module sends the requests, and replaces a few of the library's functions.
+//! Implements `wasi:http` for a guest, with the settings and limits of its current call. The crate
+//! `wasmtime-wasi-http`, called "the library" below, provides the interface's types. This module
+//! sends the requests, and replaces a few of the library's functions.
 
 use std::sync::Arc;
 use std::time::Instant;

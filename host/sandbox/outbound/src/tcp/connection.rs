@@ -1,6 +1,4 @@
-//! One TCP connection of a handler (the *guest*), from the request for its socket until it fails or
-//! closes. The guest's process can't open sockets, so it asks the host for one, which is called
-//! *dialing*.
+//! One TCP connection of a guest, from the request for its socket until it fails or closes.
 
 use std::future::poll_fn;
 use std::io;

@@ -1,5 +1,5 @@
-//! Defines the functions of `pumphouse:tcp` for Wasmtime's linker. A guest, which is a handler's
-//! WebAssembly code, imports them to use TCP connections.
+//! Defines the functions of `pumphouse:tcp` for Wasmtime's linker. A guest imports them to use TCP
+//! connections.
 
 use std::time::Duration;
 
