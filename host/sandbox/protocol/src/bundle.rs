@@ -1,5 +1,5 @@
 //! Describes a bundle, which is the set of read-only files that come with a component. Also has the
-//! rules for the paths that a guest (a running component) sees.
+//! rules for the paths that a guest sees.
 //!
 //! A path has no slash at either end, and the root's path is empty.
 

@@ -1,8 +1,6 @@
 //! The commands that the supervisor sends to a worker.
 //!
-//! The supervisor is the sandbox's part of the host. A worker is the process that runs one tenant's
-//! guests, which are instances of its components. Each command travels as one frame on their
-//! socket.
+//! Each command travels as one frame on their socket.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -31,8 +29,7 @@ pub const EXIT_NO_THREADS: u8 = 75;
 /// A call's deadline starts when the call first gets its turn to compute in the worker, but at most
 /// this long after the supervisor has sent the call.
 pub const MAX_START_DELAY: Duration = Duration::from_millis(500);
-/// The time limit of a last call, unless `limits.deadline` is shorter. A last call has no message,
-/// and lets an instance finish its background work before it ends.
+/// The time limit of a last call, unless `limits.deadline` is shorter.
 pub const MAX_LAST_CALL_TIME: Duration = Duration::from_secs(10);
 
 /// The first frame. The worker confines itself and answers with `Event::Ready`.

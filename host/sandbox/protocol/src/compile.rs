@@ -1,4 +1,4 @@
-//! The exchange between the supervisor, which is the sandbox's part of the host, and a compiler.
+//! The exchange between the supervisor and a compiler.
 //!
 //! The compiler gets its [`Task`] and its limits as arguments. Its input starts with the component.
 //! Its output is two frames, and either may hold an error instead of a result. A frame has one byte

@@ -1,10 +1,8 @@
 //! The events that a worker sends to the supervisor. They are the only way for a worker to ask for
 //! anything.
 //!
-//! The supervisor is the sandbox's part of the host. A worker is the process that runs one tenant's
-//! guests, which are instances of its components. A worker may be compromised, so the comments here
-//! say how the supervisor's `workers/checks.rs` checks each event. Every list in an event must be
-//! [`Bounded`].
+//! A worker may be compromised, so the comments here say how the supervisor's `workers/checks.rs`
+//! checks each event. Every list in an event must be [`Bounded`].
 
 use std::time::Duration;
 

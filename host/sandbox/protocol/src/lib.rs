@@ -1,5 +1,4 @@
-//! The protocol between the supervisor, which is the sandbox's part of the host, and a worker,
-//! which runs one tenant's handlers. This crate depends on neither.
+//! The protocol between the supervisor and a worker. This crate depends on neither.
 //!
 //! They share one Unix socket. The supervisor sends a [`Setup`] and then [`Command`]s, some with a
 //! file. The worker sends [`Event`]s: **`events.rs` lists all that a worker may ask for.** A worker

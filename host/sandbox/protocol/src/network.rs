@@ -1,5 +1,5 @@
-//! Types for handlers' outgoing HTTP and TCP. A worker, which runs the handlers, can't open
-//! sockets, so it asks the host for each connection.
+//! Types for handlers' outgoing HTTP and TCP. A worker can't open sockets, so it asks the host for
+//! each connection.
 
 use std::fmt;
 use std::time::Duration;
