@@ -1,5 +1,5 @@
-//! A *backend* is the process that PostgreSQL runs for one connection. This module identifies that
-//! process, and terminates it, so that a handler's statement can't keep running after its call.
+//! Identifies a connection's backend, and terminates it, so that a handler's statement can't keep
+//! running after its call.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,6 +40,7 @@ pub(crate) struct Identity {
     pub(crate) database: String,
 }
 
+/// The process that PostgreSQL runs for one connection, and the wire to it.
 pub(crate) struct Backend {
     pub(crate) wire: Wire,
     pub(crate) server: Arc<Server>,

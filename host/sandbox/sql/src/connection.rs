@@ -2,8 +2,7 @@
 //! call, so that the next call inherits nothing.
 //!
 //! The handler's SQL is untrusted. It can change settings and replace prepared statements, so the
-//! host's own statements must not rely on either. Requests are collected in a *batch*, which takes
-//! one round trip. A *mark* is a row that records that a message was handled (see `marks.rs`).
+//! host's own statements must not rely on either.
 
 use std::sync::Arc;
 use std::time::Duration;

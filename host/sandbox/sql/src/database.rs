@@ -1,8 +1,8 @@
 //! Begins the transaction of a handler's call, and retries if that fails for a temporary reason.
 //!
-//! If the subscription deduplicates, the transaction first inserts a *mark* for each message: a row
-//! that records, once committed, that the message was handled. An existing mark means that the
-//! message is a duplicate, and an uncommitted one makes the insertion wait.
+//! If the subscription deduplicates, the transaction first inserts a mark for each message. An
+//! existing mark means that the message is a duplicate, and an uncommitted one makes the insertion
+//! wait.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

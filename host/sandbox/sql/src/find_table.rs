@@ -1,5 +1,4 @@
-//! Finds or creates the table `pumphouse_marks` in a handler's database. Its rows, the *marks*,
-//! record which messages were handled, so that duplicates are skipped.
+//! Finds or creates the table `pumphouse_marks` in a handler's database.
 //!
 //! The table's SQL comment lists the handlers that use it. Every role can read comments. So if a
 //! handler gets a new role, the host still finds its old table, and doesn't silently start again

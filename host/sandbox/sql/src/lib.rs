@@ -3,9 +3,11 @@
 //!
 //! From the bottom up: `address` opens sockets, `login` adds TLS and the password, and `wire`
 //! speaks the protocol. `connection` is one session, which `pool` lends to a `transaction`.
-//! `database` begins transactions, and detects duplicate messages with `marks`: rows that record
-//! which messages were handled. `roles` and `statement` decide which roles and statements are
-//! refused.
+//! `database` begins transactions, and detects duplicate messages with `marks`. `roles` and
+//! `statement` decide which roles and statements are refused.
+//!
+//! A *batch* in `wire` is the requests that we send together, up to a `Sync` message. It takes one
+//! round trip. For a backend, see `Backend` in `backend.rs`.
 
 mod address;
 mod backend;

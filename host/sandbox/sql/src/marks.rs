@@ -1,7 +1,6 @@
-//! Writes, finds and removes the marks in a handler's database. A *mark* is a row that records that
-//! a message was handled, and commits together with the handler's own changes. It has the message's
-//! deduplication key, a hash of its id, and the outgoing messages that the call published. Its
-//! *scope* is `tenant/subscription/handler`.
+//! Writes, finds and removes the marks in a handler's database. A mark's row commits together with
+//! the handler's own changes. It has the message's deduplication key, a hash of its id, and the
+//! outgoing messages that the call published. Its *scope* is `tenant/subscription/handler`.
 //!
 //! A key has one row, and a duplicate waits for that row's lock. After its `ttl`, a mark expires.
 //! The host then still skips a redelivery of the message that wrote the mark, but no longer skips

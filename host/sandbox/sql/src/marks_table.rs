@@ -1,5 +1,4 @@
-//! Builds the SQL for a table `pumphouse_marks`. Its rows, the *marks*, record which messages a
-//! handler has handled, and keep the outgoing messages of those calls. `marks.rs` runs the SQL.
+//! Builds the SQL for a table `pumphouse_marks`. `marks.rs` runs the SQL.
 
 use postgres_protocol::escape::escape_literal;
 use pumphouse_contract::ports::SqlError;

@@ -37,8 +37,7 @@ pub(crate) struct Pool {
     pub(crate) grant: DatabaseGrant,
     /// Increases when prepared statements may no longer fit the schema.
     pub(crate) cache_generation: AtomicU64,
-    /// The scopes for which `marks::schedule_purge` has already scheduled the removal of old
-    /// deduplication records (marks).
+    /// The scopes for which `marks::schedule_purge` has already scheduled the removal of old marks.
     pub(crate) scheduled_purges: Mutex<HashSet<Arc<str>>>,
     shared: Arc<Shared>,
     /// Reserves the role for this handler, even while no connection is open.

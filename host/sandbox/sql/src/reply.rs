@@ -1,5 +1,4 @@
-//! Collects PostgreSQL's reply to a *batch*: the requests that we send together, up to a `Sync`
-//! message. Also defines the errors of a batch.
+//! Collects PostgreSQL's reply to a batch of requests. Also defines the errors of a batch.
 
 use std::io;
 use std::time::Duration;

@@ -1,6 +1,5 @@
 //! Decides whether a handler may use a PostgreSQL role and its server. It refuses roles with
-//! dangerous privileges, and roles that another handler uses. It also protects the *store*, the
-//! database in which the host keeps its own data.
+//! dangerous privileges, and roles that another handler uses. It also protects the store.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;

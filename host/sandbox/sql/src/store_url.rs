@@ -1,6 +1,5 @@
-//! Tells the sandbox which servers have the host's own database (its store), so that `grants.tcp`
-//! can't reach them. Otherwise a handler could open a raw connection, and bypass the checks in
-//! `roles`.
+//! Tells the sandbox which servers have the store, so that `grants.tcp` can't reach them. Otherwise
+//! a handler could open a raw connection, and bypass the checks in `roles`.
 
 use std::fmt;
 

@@ -1,6 +1,5 @@
 //! Speaks PostgreSQL's extended query protocol on a handler's connection. Most functions only add a
-//! request to the current *batch*. `end_batch` ends it, and `exchange` sends it and reads its
-//! reply.
+//! request to the current batch. `end_batch` ends it, and `exchange` sends it and reads its reply.
 
 use std::io;
 use std::sync::Weak;
