@@ -1,6 +1,5 @@
 //! The supervisor, which is the trusted side of the sandbox. It runs in the host, has no
-//! WebAssembly engine, and never runs a tenant's code. Workers do that: each tenant has such a
-//! process.
+//! WebAssembly engine, and never runs a tenant's code. Workers do that.
 //!
 //! Untrusted bytes enter in these places:
 //!
@@ -9,6 +8,13 @@
 //!   supervisor streams and hashes it.
 //! - `compile/process.rs` and `workers/process.rs` quote the error output of a failed process,
 //!   shortened and escaped.
+//!
+//! These words add to the glossary:
+//!
+//! - An *artifact* is a component's compiled machine code.
+//! - For a slot, see `InstanceSlot` in `pool.rs`.
+//! - `budget/mod.rs` explains the words for memory, such as share and allowance.
+//! - `workers/mod.rs` explains a worker's objects.
 //!
 //! To follow a message, read `handler/call.rs` and `workers/remote.rs`. To follow a component's
 //! file, read `handler/mod.rs` and `handler/deploy.rs`. Each module uses only those in the rows

@@ -1,6 +1,6 @@
 //! Limits the number of instances, and reuses them if the handler's policy allows it.
 //!
-//! Each instance needs a *slot* in the pool, and belongs to one version of one handler. It may be
+//! Each instance needs a slot in the pool, and belongs to one version of one handler. It may be
 //! kept for another call if the handler returned an outcome or an error. Any other fault, or a
 //! cancellation, drops it. An idle instance keeps its slot until another call needs the slot.
 //! Moving a slot to another handler ends its instance, and starting an interpreter is expensive. So

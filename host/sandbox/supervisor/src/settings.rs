@@ -1,5 +1,4 @@
-//! Settings of the sandbox, of tenants and of handlers. A guest is a running instance of a
-//! handler's component, and a worker runs all guests of one tenant.
+//! Settings of the sandbox, of tenants and of handlers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -79,7 +78,7 @@ pub struct SandboxSettings {
     pub http_ca_files: Vec<PathBuf>,
     /// The host's own addresses. Handlers can't connect to them, whatever their grants.
     pub admin_addresses: Vec<SocketAddr>,
-    /// The servers of the host's own database, the store. `grants.tcp` can't reach them.
+    /// The servers of the host's store. `grants.tcp` can't reach them.
     pub store_servers: Option<Arc<dyn StoreServers>>,
     /// Assumes the handlers' AWS roles. Without it, a handler with a role can't be called.
     pub sts: Option<Arc<dyn Sts>>,

@@ -1,10 +1,5 @@
 //! Decides which tenant gets memory, and which must give some up. Contains only logic: no locks,
 //! tasks or processes. All sizes are bytes.
-//!
-//! Each tenant with work has an equal *share* of the memory. It may borrow more while memory is
-//! free. When memory is full, the tenants above their share must *pay*: their idle instances are
-//! evicted, and their calls or compilers are aborted. A tenant's guests run in its worker process,
-//! and a version is one deployed component of a handler.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::{Duration, Instant};

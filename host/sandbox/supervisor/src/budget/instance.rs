@@ -1,9 +1,8 @@
 //! Reserves the memory of instances. All sizes are bytes.
 //!
 //! Reserving `limits.memory` for each instance would allow only a few calls, although most need a
-//! small part of it. So an instance reserves what recent calls have needed. That size is its
-//! *allowance*, and the worker process that runs it must ask the host before the instance grows
-//! beyond it.
+//! small part of it. So an instance reserves what recent calls have needed. Its worker must ask the
+//! host before the instance grows beyond this allowance.
 //!
 //! If memory runs short, a call may be aborted and then repeated. The repeat reserves at least what
 //! the aborted call had asked for.

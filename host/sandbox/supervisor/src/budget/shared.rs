@@ -1,8 +1,7 @@
 //! The host's memory budget, which all tenants share. It measures the processes, and frees memory
 //! when too much is used.
 //!
-//! Each tenant with work has an equal share. When memory is full, a tenant above its share must
-//! "pay": it loses idle instances, or its work is aborted. `accounts.rs` has the rules.
+//! `accounts.rs` decides which tenants must pay.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

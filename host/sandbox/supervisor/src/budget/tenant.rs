@@ -1,7 +1,6 @@
 //! Reserves memory for one tenant. All sizes are bytes.
 //!
-//! Each tenant with work has an equal share of the host's memory, and may borrow more while it is
-//! free. If a reservation overfills the memory, work of the tenants above their share is aborted.
+//! If a reservation overfills the memory, work of the tenants above their share is aborted.
 //! `accounts.rs` has the rules.
 
 use std::pin::pin;

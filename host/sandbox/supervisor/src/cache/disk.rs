@@ -1,4 +1,4 @@
-//! Keeps compiled components ("artifacts") on disk across restarts.
+//! Keeps artifacts on disk across restarts.
 //!
 //! Loading an artifact means running it as machine code. The cache therefore trusts an artifact
 //! only if no other user can have written it, and if its digest is the one in its manifest, a JSON

@@ -2,9 +2,8 @@
 //! called a worker. A few threads supervise the compilations, and take them from a queue that is
 //! fair to all tenants.
 //!
-//! A component is read only when its turn has come, so waiting jobs need little memory. The machine
-//! code, called an artifact, goes to the cache, where the tenant's next job for the same component
-//! finds it.
+//! A component is read only when its turn has come, so waiting jobs need little memory. The
+//! artifact goes to the cache, where the tenant's next job for the same component finds it.
 
 mod output;
 mod process;

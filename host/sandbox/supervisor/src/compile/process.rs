@@ -1,5 +1,4 @@
-//! Runs a compiler for one component, in a process or on a thread. Such a process is also called a
-//! worker.
+//! Runs a compiler for one component, in a process or on a thread.
 
 use std::future::ready;
 use std::io::{self, BufRead as _, BufReader, Read, Write};

@@ -1,8 +1,8 @@
 //! Runs one call of a handler: waits for an instance, runs it in the tenant's worker process, and
 //! reports its answer or its fault.
 //!
-//! A call needs a *slot*, which is the right to have one instance in the host's pool. A slot either
-//! holds an idle instance from an earlier call, or is empty, so that the call creates one.
+//! A call needs a slot in the pool. A slot either holds an idle instance from an earlier call, or
+//! is empty, so that the call creates one.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,8 +1,8 @@
 //! Loads the compiled component of a handler's version when a call needs it.
 //!
-//! The compiled code, called an artifact, stays in memory while it is used, and otherwise only in
-//! the disk cache. If neither has it, the component is compiled again. That also happens after the
-//! operator has reset or erased the tenant, which invalidates all its artifacts.
+//! The artifact stays in memory while it is used, and otherwise only in the disk cache. If neither
+//! has it, the component is compiled again. That also happens after the operator has reset or
+//! erased the tenant, which invalidates all its artifacts.
 
 use std::path::{Path, absolute};
 use std::pin::pin;

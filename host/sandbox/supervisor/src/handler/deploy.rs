@@ -1,5 +1,5 @@
 //! Turns a handler's file into a component that can be called: inspects, compiles, checks and links
-//! it. The compiled code is called an artifact.
+//! it.
 
 use std::panic::resume_unwind;
 use std::path::Path;

@@ -2,8 +2,7 @@
 //! activates new versions.
 //!
 //! A version combines a component with the handler's grants, including the values of its secrets
-//! and settings. Before one of its instances ends, it may get a *last call*, in which it finishes
-//! its background work.
+//! and settings.
 
 mod call;
 mod component;

@@ -1,5 +1,5 @@
-//! Decides which call gets the next free slot, which is the right to have one instance in a pool.
-//! Contains only logic: no clock, locks or tasks.
+//! Decides which call gets the next free slot in a pool. Contains only logic: no clock, locks or
+//! tasks.
 //!
 //! A call takes a free slot immediately, unless its tenant has reached its own limit. Otherwise it
 //! waits. The tenant with the fewest slots relative to its weight goes first, and the calls of one

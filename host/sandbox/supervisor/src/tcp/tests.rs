@@ -1,8 +1,6 @@
 //! Tests the limits on a handler's TCP connections, without real sockets.
 //!
-//! To make room, the host retires an idle instance: it closes the instance's connections, and never
-//! calls it again. An instance has "due work" if some background work, such as a timer, must run
-//! soon.
+//! `table.rs` explains retiring and due work.
 
 use std::pin::pin;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Holds a tenant's log lines until the host writes them to its own database, the store. Adding a
-//! line never waits for the store: if the buffer is full, old lines are dropped and counted.
+//! Holds a tenant's log lines until the host writes them to its store. Adding a line never waits
+//! for the store: if the buffer is full, old lines are dropped and counted.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

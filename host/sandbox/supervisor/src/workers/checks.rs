@@ -1,5 +1,4 @@
-//! Checks and handles every event that a worker sends to the host. A worker is the process that
-//! runs one tenant's handlers, and it may be compromised.
+//! Checks and handles every event that a worker sends to the host. A worker may be compromised.
 //!
 //! An event names no tenant, handler or database, only ids. The host looks them up in the tables of
 //! this worker, so an event can reach only what the host has given to that worker. The receiver of

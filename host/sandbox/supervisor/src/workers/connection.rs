@@ -1,5 +1,5 @@
-//! The host's end of the socket to a worker, the process that runs one tenant's handlers. The host
-//! writes commands and reads events, each as a frame with a length prefix.
+//! The host's end of the socket to a worker. The host writes commands and reads events, each as a
+//! frame with a length prefix.
 
 use std::io::{self, IoSlice};
 use std::mem::MaybeUninit;

@@ -1,6 +1,5 @@
-//! Opens and ends the connections of a worker, the confined process that runs one tenant's
-//! handlers. A worker can't open sockets, so the host connects, passes the socket on, and keeps a
-//! copy.
+//! Opens and ends the connections of a worker. A worker can't open sockets, so the host connects,
+//! passes the socket on, and keeps a copy.
 
 use std::collections::HashMap;
 use std::future::pending;

@@ -1,5 +1,6 @@
-//! The host's side of its workers. A worker is the process that runs one tenant's handlers. See
-//! docs/adr/0062.
+//! The host's side of its workers. See docs/adr/0062.
+//!
+//! A worker's *objects* are the components, versions and instances that live in it.
 //!
 //! A call starts in the module `remote`. It gets a `worker` from its `tenant`, which starts a
 //! `process` if there is none. The worker keeps the call's component and version (`objects`), and

@@ -1,5 +1,4 @@
-//! The host's handles for components and versions. These *objects* live in a worker, the process
-//! that runs one tenant's handlers.
+//! The host's handles for the components and versions that live in a worker.
 //!
 //! The host decides how long each object exists, so the host's limits hold for all workers
 //! together. A worker gets an object with the first call that needs it. So a worker that replaces a

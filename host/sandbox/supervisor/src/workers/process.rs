@@ -1,5 +1,5 @@
-//! Starts and ends the process of a worker, which runs one tenant's handlers. Without isolation,
-//! threads of the host take the place of that process.
+//! Starts and ends the process of a worker. Without isolation, threads of the host take the place
+//! of that process.
 
 use std::io;
 use std::net::Shutdown;

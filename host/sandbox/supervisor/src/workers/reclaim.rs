@@ -24,7 +24,7 @@ use crate::settings::MAX_COMPILER_THREADS;
 /// and above that, all connections stall.
 const MAX_SOCKET_PERCENT: u64 = 8;
 /// While there are too few threads or files for all tenants' workers, the tenants take turns. At
-/// this interval, the oldest worker is retired: it finishes its calls, and gets no new ones.
+/// this interval, the oldest worker is retired.
 const ROTATION_INTERVAL: Duration = Duration::from_secs(5);
 /// How fast one thread can fill memory.
 const BYTES_PER_MILLISECOND: u64 = 2 << 20;

@@ -1,5 +1,5 @@
-//! Runs a call in a worker, the process that runs one tenant's handlers. The host sends the call,
-//! answers its requests for SQL and memory, and waits for the worker's answer.
+//! Runs a call in a worker. The host sends the call, answers its requests for SQL and memory, and
+//! waits for the worker's answer.
 //!
 //! The host's watchdog kills a worker that ignores its limits, so each call also tells the watchdog
 //! how much time and memory it may use.

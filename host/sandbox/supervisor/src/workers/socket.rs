@@ -1,5 +1,5 @@
-//! The connections that the host has opened for a worker, the confined process that runs one
-//! tenant's handlers. The host keeps a copy of each socket, to measure its buffers and to end it.
+//! The connections that the host has opened for a worker. The host keeps a copy of each socket, to
+//! measure its buffers and to end it.
 
 use std::io::{self, ErrorKind};
 use std::net::{Shutdown, TcpStream};

@@ -1,5 +1,4 @@
-//! The host's records about one worker, the process that runs a tenant's handlers: its objects, its
-//! calls and its usage. Objects are components, versions and instances.
+//! The host's records about one worker: its objects, its calls and its usage.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -24,7 +23,7 @@ use crate::tenant::CallLog;
 /// How long a worker without instances waits for another message.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout for a worker that expects no message: it has only checked deployments, has no
-/// objects left, or is retired, which means that it gets no new work.
+/// objects left, or is retired.
 const SHORT_IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The timeout for a retired worker that still has instances. It leaves time for their last calls,
 /// in which they finish their background work. Those start within a second.

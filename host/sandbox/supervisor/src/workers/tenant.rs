@@ -1,4 +1,4 @@
-//! The workers of one tenant, which are the processes that run its handlers.
+//! Keeps the workers of one tenant, and chooses one for each call.
 //!
 //! All the tenant's calls usually run in its main worker. If that fails, the host can't know which
 //! call is to blame. So when the broker delivers an interrupted message again, it gets a separate

@@ -1,5 +1,4 @@
-//! Decides when a worker, the process that runs one tenant's handlers, has ignored its limits.
-//! Contains only logic: no clock, locks or processes.
+//! Decides when a worker has ignored its limits. Contains only logic: no clock, locks or processes.
 //!
 //! The worker itself enforces the limits of each call. The limits here are wider, so that only a
 //! broken or compromised worker reaches them.

@@ -1,5 +1,5 @@
-//! The host's handle for one worker, the process that runs a tenant's handlers. It gives the worker
-//! its tasks, and ends it if it is idle or ignores its limits.
+//! The host's handle for one worker. It gives the worker its tasks, and ends it if it is idle or
+//! ignores its limits.
 //!
 //! A task is a call, or the creation of an object: a component or a version. A *retired* worker
 //! gets no new messages, and ends when its work is done.
