@@ -1,9 +1,13 @@
-//! The worker, which compiles components and runs their instances, called guests. It gets its
-//! commands from the supervisor, which is the sandbox's part of the host.
+//! The worker, which compiles components and runs their instances. It gets its commands from the
+//! supervisor.
 //!
 //! **The host doesn't trust this crate**: a guest that escapes from the engine controls all of it.
 //! The host relies only on `process` and `confine`, which confine the process before it has seen
 //! anything of a tenant.
+//!
+//! A *host call* is a guest's call of an imported function, in which it may wait for I/O. `World`
+//! in `worlds/compat.rs` lists the kinds of handlers, and `Profile` in `pumphouse-protocol` the
+//! kinds of pools: lean, heavy and composed.
 //!
 //! To follow a call, read `server/call.rs` and `executor/call.rs`. Each module uses only those in
 //! the rows below it:

@@ -1,5 +1,5 @@
-//! The main function of a process that runs one tenant's handlers (a worker), or compiles one
-//! component. The process confines itself before it reads anything of a tenant.
+//! The main function of a worker or a compiler. The process confines itself before it reads
+//! anything of a tenant.
 
 use std::ffi::OsString;
 use std::io::{self, Write as _};

@@ -1,5 +1,4 @@
-//! Lists and links all capabilities, which are the groups of functions that a handler's component
-//! can import.
+//! Lists and links all capabilities.
 
 use wasmtime::component::Linker;
 

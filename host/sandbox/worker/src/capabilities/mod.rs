@@ -1,5 +1,5 @@
-//! The functions that a guest, which is a running component, can import. Each module implements one
-//! group of them, a capability, and has an entry in `all.rs`.
+//! The functions that a guest can import. Each module implements one group of them, a capability,
+//! and has an entry in `all.rs`.
 //!
 //! Every capability is always linked, even without a grant, because toolchains import many that a
 //! handler never calls. The functions check the grant when they are called.

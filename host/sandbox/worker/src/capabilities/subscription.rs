@@ -1,5 +1,4 @@
-//! Lets a handler ask for a hold: its subscription then starts no calls for a while, for example
-//! because a service is overloaded.
+//! Lets a handler ask for a hold on its subscription.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Finds and lists a component's bundle, which is the set of read-only files that come with it.
+//! Finds and lists a component's bundle of files.
 //!
 //! The files are a tar archive in a custom section. The archive isn't compressed, because it would
 //! have to be unpacked during calls, in native code, which a call's deadline can't interrupt.

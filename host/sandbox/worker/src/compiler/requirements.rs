@@ -1,8 +1,6 @@
 //! Finds out what a component needs, from the outline of its sections.
 //!
-//! That decides which pool gets its instances: the *lean* one for small, compiled handlers, the
-//! *heavy* one for those with an interpreter, or the one for handlers that are *composed* of
-//! several components, their parts.
+//! That decides its `Profile`, and so which pool gets its instances.
 
 use pumphouse_protocol::compile::CompileError;
 use pumphouse_protocol::{LAST_CALL_EXPORT, LOAD_EXPORT, Profile};

@@ -1,5 +1,5 @@
-//! Interrupts running WebAssembly code (guests) regularly, so that their deadlines can be checked
-//! and they can take turns.
+//! Interrupts running guests regularly, so that their deadlines can be checked and they can take
+//! turns.
 //!
 //! Each tick advances the engines' epoch. A dedicated thread ticks while any guest computes, and
 //! sleeps otherwise.

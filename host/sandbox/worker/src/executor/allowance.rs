@@ -1,5 +1,4 @@
-//! Pauses a running instance (a guest) while it exceeds its allowance, which is the memory that the
-//! host has reserved for it.
+//! Pauses a guest while it exceeds its allowance of memory.
 
 use std::future::poll_fn;
 use std::pin::Pin;

@@ -1,5 +1,5 @@
-//! Runs one call of a guest, which is an instance of a handler's component, within its limits.
-//! Reports its answer or its fault, and decides whether the instance is kept.
+//! Runs one call of a guest within its limits. Reports its answer or its fault, and decides whether
+//! the instance is kept.
 
 use std::pin::pin;
 use std::time::{Duration, Instant};

@@ -1,5 +1,5 @@
 //! Explains to the handler's author why a call gave no answer. Turns the traps and errors of a
-//! guest, which is the handler's running instance, into faults.
+//! guest into faults.
 
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::settings::Limits;

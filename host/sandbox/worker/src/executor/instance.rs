@@ -1,5 +1,4 @@
-//! An instance of a component, also called a guest, with its wasmtime store and the input of its
-//! calls.
+//! An instance of a component, with its wasmtime store and the input of its calls.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! Loads compiled components (artifacts), and runs their instances (guests).
+//! Loads compiled components, and runs their instances.
 
 mod advice;
 mod allowance;

@@ -1,6 +1,5 @@
 //! The credentials of a handler's AWS role and Google service account, in the process that runs the
-//! handler. The supervisor, which is the host's side of the sandbox, gets them from the clouds and
-//! sends them here.
+//! handler. The supervisor gets them from the clouds and sends them here.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};

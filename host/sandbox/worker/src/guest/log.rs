@@ -1,4 +1,4 @@
-//! The log and output of a guest, which is a handler's running instance, during one call.
+//! The log and output of a guest during one call.
 //!
 //! Logged and printed lines are redacted and go to the call's [`LogSink`], which sends them to the
 //! host, unless `grants.logging` is off. The last lines become part of a fault.

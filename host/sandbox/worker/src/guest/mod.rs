@@ -1,5 +1,5 @@
-//! The state that the worker process keeps for a guest, which is one instance of a handler's
-//! component: its limits, its log, and the data of the functions that it imports.
+//! The state that the worker process keeps for each instance: its limits, its log, and the data of
+//! the functions that it imports.
 
 pub(crate) mod bindings;
 pub(crate) mod environment;

@@ -1,5 +1,5 @@
-//! Runs a guest, which is a handler's instance, in one task with its HTTP requests and TCP
-//! connections. So the call's limits on time and memory apply to those too.
+//! Runs a guest in one task with its HTTP requests and TCP connections. So the call's limits on
+//! time and memory apply to those too.
 
 use std::future::poll_fn;
 use std::pin::Pin;

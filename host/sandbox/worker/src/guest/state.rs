@@ -1,5 +1,5 @@
-//! The data that the worker process keeps in the wasmtime store of a guest, which is one instance
-//! of a handler's component. The functions that the guest imports work on this data.
+//! The data that the worker process keeps in the wasmtime store of each instance. The functions
+//! that the guest imports work on this data.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,8 +1,6 @@
-//! Counts a tenant's running calls, and reports the numbers to the supervisor, which is the
-//! sandbox's part of the host.
+//! Counts a tenant's running calls, and reports the numbers to the supervisor.
 //!
-//! A call is *in a host call* while it waits in an imported function, for example for an HTTP
-//! response. Otherwise it is *computing*: it has a processor, or waits for one.
+//! A call that isn't in a host call is *computing*: it has a processor, or waits for one.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};

@@ -1,9 +1,8 @@
-//! Runs a guest, which is a handler's instance, only while its call holds one of the tenant's
-//! permits to compute. Also measures the call's time.
+//! Runs a guest only while its call holds one of the tenant's permits to compute. Also measures the
+//! call's time.
 //!
 //! A *tick* interrupts a computing guest every few milliseconds, so that it can yield to other
-//! calls. A *host call* is a call of an imported function, in which the guest may wait for I/O. The
-//! supervisor is the sandbox's part of the host, and decides how many instances start.
+//! calls. The supervisor, not this module, decides how many instances start.
 
 use std::cell::Cell;
 use std::future::poll_fn;

@@ -1,5 +1,4 @@
-//! Starts, cancels and answers the calls in a worker, the process that runs one tenant's handlers.
-//! The supervisor, which is the sandbox's part of the host, sends the calls.
+//! Starts, cancels and answers the calls in a worker. The supervisor sends the calls.
 
 use std::collections::HashMap;
 use std::future::{pending, poll_fn};

@@ -1,6 +1,5 @@
-//! A worker's end of its socket to the supervisor. The worker runs one tenant's handlers, and the
-//! supervisor is the sandbox's part of the host. Commands and replies arrive as frames, some with a
-//! file descriptor, and the worker sends events.
+//! A worker's end of its socket to the supervisor. Commands and replies arrive as frames, some with
+//! a file descriptor, and the worker sends events.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, BufReader, IoSliceMut, Read};

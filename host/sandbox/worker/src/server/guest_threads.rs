@@ -1,4 +1,4 @@
-//! The threads and the instance pools in which guests, the instances of handlers, run.
+//! The threads and the instance pools in which guests run.
 
 use std::sync::Arc;
 

@@ -1,6 +1,5 @@
-//! The main loop of a worker, which runs one tenant's handlers. It executes the commands of the
-//! supervisor, which is the sandbox's part of the host. It also holds the objects that they create:
-//! components, versions and instances.
+//! The main loop of a worker. It executes the supervisor's commands, and holds the objects that
+//! they create: components, versions and instances.
 //!
 //! One thread reads the commands and runs no handler, so replies always reach the threads that wait
 //! for them. The threads that run handlers write to the socket themselves, and block if the

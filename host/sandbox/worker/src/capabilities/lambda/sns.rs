@@ -3,7 +3,7 @@
 //!
 //! SNS delivers to an SQS queue either raw, or inside a JSON envelope. The host unpacks an envelope
 //! when it receives the message, and passes its fields on as headers. A field that is unknown gets
-//! a made-up value, a stand-in.
+//! a made-up value.
 
 use std::collections::BTreeMap;
 
