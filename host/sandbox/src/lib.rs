@@ -1,4 +1,4 @@
-//! Runs handlers as sandboxed WebAssembly components. A running component is called a guest.
+//! Runs handlers as sandboxed WebAssembly components.
 //!
 //! The sandbox has a trusted side, which runs in the host, and an untrusted side, which runs the
 //! guests. This crate only joins the two sides, whose code is in these folders:
@@ -15,7 +15,8 @@
 //! allow. Every call ends with an answer, or with a fault that explains what happened.
 //!
 //! Each tenant has a worker. With [`SandboxSettings::workers`], that is a confined process.
-//! Otherwise the same code runs on threads of the host.
+//! Otherwise the same code runs on threads of the host. The supervisor's `lib.rs` explains more
+//! words, such as artifact and slot.
 //!
 //! # Example
 //!

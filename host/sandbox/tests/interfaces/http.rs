@@ -1,7 +1,7 @@
 //! Tests outgoing HTTP through `wasi:http`, with local servers.
 //!
-//! The *guest* is the test handler in `guests/testing/http`. Its message is a *plan*: JSON that
-//! lists the requests to send. It reports their results as the description of a rejection.
+//! The test handler is in `guests/testing/http`. Its message is a *plan*: JSON that lists the
+//! requests to send. It reports their results as the description of a rejection.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

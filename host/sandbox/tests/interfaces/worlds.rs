@@ -1,5 +1,5 @@
 //! Tests handlers that were built for other hosts: for `wasi:messaging`, and for Spin's SQS
-//! trigger. WIT calls such a set of imports and exports a *world*.
+//! trigger.
 
 use std::path::Path;
 use std::sync::Arc;

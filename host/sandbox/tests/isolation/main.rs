@@ -1,6 +1,8 @@
-//! Attacks the host from inside real workers, the confined processes that run tenants' handlers.
-//! This test program is both the host and its workers, so the released program needs no switch for
-//! these tests.
+//! Attacks the host from inside real workers. This test program is both the host and its workers,
+//! so the released program needs no switch for these tests.
+//!
+//! In most tests, the attacker has *escaped* from WebAssembly and controls its worker. The body of
+//! each message then names an attack in `linux/escaped.rs`.
 
 #![allow(
     clippy::expect_used,

@@ -376,7 +376,7 @@ async fn instances_of_a_large_component_are_reused_by_default() {
     assert_eq!((count(&small).await, count(&small).await), (1, 1));
 }
 
-/// Handlers as large as an interpreter use a separate, *heavy* pool of instances. Its address space
+/// Handlers as large as an interpreter use a separate, heavy pool of instances. Its address space
 /// is reserved only when the first such handler is deployed.
 #[tokio::test]
 async fn a_heavy_pool_that_is_too_large_fails_only_its_deployment() {

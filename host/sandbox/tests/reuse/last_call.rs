@@ -1,5 +1,4 @@
-//! Tests when an instance gets its last call, and what the host reports about it. The *last call*
-//! comes just before an instance ends, has no message, and lets it finish background work.
+//! Tests when an instance gets its last call, and what the host reports about it.
 //! `libraries/background.rs` tests what each language's runtime does in that call.
 
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Tests how the host divides the machine's memory between tenants and compilers, with real
-//! processes. A *worker* is the process that runs one tenant's handlers. If memory runs short, the
-//! host makes calls wait, or aborts them so that they are repeated later.
+//! processes. If memory runs short, the host makes calls wait, or aborts them so that they are
+//! repeated later.
 
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};

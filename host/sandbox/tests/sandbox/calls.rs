@@ -214,7 +214,6 @@ async fn handles_are_closed_with_their_instance() {
     }
 }
 
-/// A hold is a handler's request that its subscription start no calls for a while.
 #[tokio::test]
 async fn a_hold_is_between_100_ms_and_10_minutes() {
     let handler = common::load("hold", &guest("conformance"), deadline_ms(30_000)).await.unwrap();

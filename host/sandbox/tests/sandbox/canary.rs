@@ -1,4 +1,4 @@
-//! Tests a canary: a new version of a handler that runs on trial next to the current one.
+//! Tests a canary, which runs next to its handler's active version.
 
 use std::sync::Arc;
 

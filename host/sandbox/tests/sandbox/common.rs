@@ -1,6 +1,6 @@
-//! Creates components, sandboxes and messages for the tests. A *guest* is a test handler in the
-//! folder `guests`. Many guests report their result by rejecting the message, with the result as
-//! the description.
+//! Creates components, sandboxes and messages for the tests. The test handlers are in the folder
+//! `guests`. Many of them report their result by rejecting the message, with the result as the
+//! description.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,5 @@
-//! Tests the *compile worker*, the separate process that compiles a handler's component to native
-//! code (an *artifact*). Covers its results, its failures, and its fairness among tenants. In this
-//! file, "worker" always means that process.
+//! Tests the process that compiles a handler's component: its results, its failures, and its
+//! fairness among tenants. In this file, "worker" always means that process.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};

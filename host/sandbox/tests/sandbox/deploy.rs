@@ -1,5 +1,4 @@
-//! Tests which components the host refuses to deploy, and how it uses its cache of compiled code
-//! (*artifacts*).
+//! Tests which components the host refuses to deploy, and how it uses its cache of artifacts.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

@@ -1,5 +1,5 @@
-//! Tests a host with more handlers than fit in memory. It then *evicts* the least recently used
-//! component, and later loads its compiled code (the *artifact*) from the cache again.
+//! Tests a host with more handlers than fit in memory. It then evicts the least recently used
+//! component, and later loads its artifact from the cache again.
 
 use std::fs;
 use std::path::{Path, PathBuf};

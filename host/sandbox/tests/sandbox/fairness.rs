@@ -1,5 +1,5 @@
-//! Tests that busy tenants don't block others. A *guest* is a handler's WebAssembly code. A call
-//! needs a *slot* to compute, and by default each tenant has four slots.
+//! Tests that busy tenants don't block others. A call needs a *slot* to compute, and by default
+//! each tenant has four slots.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,5 +1,5 @@
-//! Tests the details of faults, and the exact limits. A *fault* is a call that ends without an
-//! outcome, for example in a crash. `tests/hostile` tests which misbehaviour causes which fault.
+//! Tests the details of faults, and the exact limits. `tests/hostile` tests which misbehaviour
+//! causes which fault.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};

@@ -1,4 +1,4 @@
-//! Tests that the sandbox forgets a tenant that was unloaded and *released*.
+//! Tests that the sandbox forgets a tenant that was unloaded and released.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,4 @@
 //! Tests that seccomp and Landlock keep an attacker from files, sockets and other processes.
-//!
-//! A *worker* is the confined process that runs one tenant's handlers. In these tests the attacker
-//! has *escaped* from WebAssembly and controls its worker. The body of each message names an attack
-//! in `escaped.rs`.
 
 use std::fs;
 use std::os::fd::AsRawFd as _;

@@ -1,5 +1,5 @@
 //! Tests that an honest tenant's HTTP requests aren't harmed when the host ends a worker or takes
-//! connections back from one. A *worker* is the confined process that runs one tenant's handlers.
+//! connections back from one.
 
 use std::time::Duration;
 

@@ -1,9 +1,8 @@
 //! Simulates an attacker who has escaped from WebAssembly, as a bug in the engine might allow.
 //!
-//! This code runs as a real *worker*, the confined process that runs one tenant's handlers. A
-//! signal from the test hands the process over to `Attacker`, which then speaks to the host
-//! directly. The body of each message names an attack, and the attacker reports its result as the
-//! description of a rejection.
+//! This code runs as a real worker. A signal from the test hands the process over to `Attacker`,
+//! which then speaks to the host directly. The body of each message names an attack, and the
+//! attacker reports its result as the description of a rejection.
 
 use std::cell::RefCell;
 use std::fs::File;
@@ -91,8 +90,8 @@ struct Attacker {
     previous_call: Id,
     version: Id,
     last_call_attack: String,
-    /// The text of the last report. The test can't see the answer to an instance's *last call*,
-    /// which has no message, so it asks for the text later with `repeat-report`.
+    /// The text of the last report. The test can't see the answer to an instance's last call, which
+    /// has no message, so it asks for the text later with `repeat-report`.
     previous_report: RefCell<String>,
 }
 

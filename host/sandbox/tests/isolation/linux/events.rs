@@ -1,8 +1,4 @@
 //! Tests the host against a worker that sends it forged events, floods and garbage.
-//!
-//! A *worker* is the confined process that runs one tenant's handlers. In these tests the attacker
-//! has *escaped* from WebAssembly and controls its worker. The body of each message names an attack
-//! in `escaped.rs`.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};

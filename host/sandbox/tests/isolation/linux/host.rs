@@ -1,6 +1,6 @@
-//! Test helpers that start a sandbox, and load honest and attacking handlers. A *worker* is the
-//! confined process that runs one tenant's handlers. The sandbox starts this test program again for
-//! each worker, so that a test can hand a worker over to the attacker in `escaped.rs`.
+//! Test helpers that start a sandbox, and load honest and attacking handlers. The sandbox starts
+//! this test program again for each worker, so that a test can hand a worker over to the attacker
+//! in `escaped.rs`.
 
 use std::pin::pin;
 use std::sync::Arc;

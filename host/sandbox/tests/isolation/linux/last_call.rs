@@ -1,9 +1,4 @@
-//! Tests that an attacker can do no more in a last call than in a call for a message. An instance
-//! gets its *last call* just before it ends, to finish its background work.
-//!
-//! A *worker* is the confined process that runs one tenant's handlers. In these tests the attacker
-//! has *escaped* from WebAssembly and controls its worker. The body of each message names an attack
-//! in `escaped.rs`.
+//! Tests that an attacker can do no more in a last call than in a call for a message.
 
 use libtest_mimic::Trial;
 use pumphouse_contract::Outcome;

@@ -1,8 +1,4 @@
-//! Tests that the host replaces the worker of a tenant that ignores its limits. A *worker* is the
-//! confined process that runs one tenant's handlers.
-//!
-//! Most attackers here have *escaped* from WebAssembly and control their worker. The body of each
-//! of their messages names an attack in `escaped.rs`.
+//! Tests that the host replaces the worker of a tenant that ignores its limits.
 
 use std::time::Duration;
 

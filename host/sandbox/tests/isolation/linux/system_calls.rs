@@ -1,5 +1,5 @@
-//! The system calls that an attacker tries after escaping from WebAssembly into a worker, the
-//! confined process that runs a tenant's handlers. Each attempt is harmless if it works.
+//! The system calls that an attacker tries after escaping from WebAssembly into a worker. Each
+//! attempt is harmless if it works.
 
 use std::io::{self, IoSlice};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};

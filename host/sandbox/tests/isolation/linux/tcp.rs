@@ -1,8 +1,4 @@
 //! Tests that an attacker gets no more from `grants.tcp` than an honest handler.
-//!
-//! A *worker* is the confined process that runs one tenant's handlers. In these tests the attacker
-//! has *escaped* from WebAssembly and controls its worker. The body of each message names an attack
-//! in `escaped.rs`.
 
 use libtest_mimic::Trial;
 use pumphouse_contract::Outcome;

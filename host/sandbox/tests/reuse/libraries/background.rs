@@ -1,6 +1,5 @@
 //! Tests background work, which goes on after a handler has answered its message. An instance runs
-//! only during calls, so it does such work during later messages, or in its *last call*, just
-//! before it ends.
+//! only during calls, so it does such work during later messages, or in its last call.
 //!
 //! These tests cover where a handler must behave differently from an ordinary Node, Python or Go
 //! program. The cases named `lifecycle` in `tests/runtimes` cover where it must behave the same.

@@ -1,5 +1,5 @@
-//! Tests calls with several messages in each language. The *probe* is a test handler, and the first
-//! message's id says what it does with its batch.
+//! Tests calls with several messages in each language. The first message's id says what the probe
+//! does with its batch.
 
 use std::sync::Arc;
 

@@ -1,5 +1,4 @@
-//! Tests what is specific to handlers in C. A *probe* is a test handler that does what its
-//! message's id says.
+//! Tests what is specific to handlers in C.
 
 use pumphouse_contract::{FaultKind, Outcome};
 

@@ -1,5 +1,5 @@
 //! Tests publishing, and the environment variables and files that the standard libraries of Go and
-//! C reach through a WASI adapter. A *probe* is a test handler that does what its message's id says.
+//! C reach through a WASI adapter.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Tests Go's `net` and `net/http`, and functions for Lambda and Cloud Run. The test handlers are
-//! in `guests/go/tests/probes` and `guests/go/tests/cloud-run`. A message's id chooses a *probe*, a
-//! small function that tries one thing. Most probes report their result as the text of an error.
+//! in `guests/go/tests/probes` and `guests/go/tests/cloud-run`. A message's id chooses a probe,
+//! which in Go is a small function. Most probes report their result as the text of an error.
 
 use std::sync::Arc;
 use std::time::Duration;

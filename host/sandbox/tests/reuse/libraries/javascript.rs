@@ -1,5 +1,4 @@
-//! Tests what our runtime for JavaScript adds to the engine QuickJS. A *probe* is a test handler
-//! that does what its message's id says.
+//! Tests what our runtime for JavaScript adds to the engine QuickJS.
 
 mod functions;
 

@@ -1,6 +1,5 @@
-//! Tests what is specific to handlers in Python. A *probe* is a test handler that does what its
-//! message's id says. `guests/python/tests/orders/checks.py` has the checks that run inside that
-//! handler.
+//! Tests what is specific to handlers in Python. `guests/python/tests/orders/checks.py` has the
+//! checks that run inside that handler.
 
 use std::convert::Infallible;
 use std::sync::LazyLock;
