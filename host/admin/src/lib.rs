@@ -1,6 +1,6 @@
 //! The admin HTTP interface of a host: health, metrics, status, dead letters and embedded queues.
 //!
-//! The endpoints reach the host only through the traits in [`AdminPorts`].
+//! The endpoints reach the host only through the *ports*, which are the traits in [`AdminPorts`].
 //!
 //! # Example
 //!

@@ -1,8 +1,8 @@
 //! The sender of a request, and the parts of the host that the sender may reach.
 //!
-//! The *ports* are the traits through which endpoints reach the host. An endpoint can get them only
-//! from its [`Caller`], by naming the role that it needs. A tenant's caller returns ports that hide
-//! the other tenants. So an endpoint can't forget to check the role or the tenant.
+//! An endpoint can get the ports only from its [`Caller`], by naming the role that it needs. A
+//! tenant's caller returns ports that hide the other tenants. So an endpoint can't forget to check
+//! the role or the tenant.
 
 use std::sync::Arc;
 

@@ -1,5 +1,4 @@
-//! Shows the dead letters in the host's *index*, its own record of the dead letters that it has
-//! seen in the brokers' queues and topics.
+//! Shows the dead letters in the host's index.
 
 use std::time::Duration;
 

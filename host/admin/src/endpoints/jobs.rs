@@ -1,6 +1,4 @@
-//! Starts jobs that scan, redrive or discard dead letters, and returns their results (D-6, D-7). A
-//! *scan* reads the dead-letter queues, and updates the host's index of them. A *redrive* hands
-//! dead letters back to their handlers.
+//! Starts jobs that scan, redrive or discard dead letters, and returns their results (D-6, D-7).
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! The counts of each handler of a subscription. A *binding* is one handler within one
-//! subscription.
+//! The counts of each handler of a subscription.
 
 use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::BindingStatus;

@@ -1,6 +1,5 @@
-//! The part of the status about *workers*, the confined processes that run each tenant's handlers.
-//! It lists the workers that have failed, the tenants that wait for a scarce resource, and the
-//! missing parts of the confinement.
+//! The part of the status about workers. It lists the workers that have failed, the tenants that
+//! wait for a scarce resource, and the missing parts of the confinement.
 
 use pumphouse_contract::isolation::{Isolation, IsolationStatus, Shortage};
 use pumphouse_contract::ports::TenantStatus;

@@ -1,4 +1,4 @@
-//! What the admin interface needs from a running host. A *port* is a trait that the host implements.
+//! What the admin interface needs from a running host.
 
 mod deployments;
 mod plans;
