@@ -1,6 +1,5 @@
-//! The destinations in `grants.publish`, for commands that call a handler locally. A *sink* is the
-//! object that sends to one destination. Only `invoke --commit` connects the sinks to their
-//! brokers.
+//! The destinations in `grants.publish`, for commands that call a handler locally. Only
+//! `invoke --commit` connects their sinks to the brokers.
 
 use std::future::ready;
 use std::path::Path;

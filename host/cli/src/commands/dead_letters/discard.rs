@@ -88,7 +88,7 @@ impl Selected<'_> {
     ///
     /// One pass may not reach them all, so this works in rounds. An ordered queue reveals a message
     /// only after the one before it is gone. Also, the host can give us a message only from its own
-    /// copy, and has limited room for copies. It *withholds* the other messages until a round has
+    /// copy, and has limited room for copies. It withholds the other messages until a round has
     /// made room.
     fn save_and_discard(&self, path: &Path) -> Result<Exit> {
         let cannot_save = || format!("can't save dead letters in {}", path.display());

@@ -1,4 +1,4 @@
-//! Runs a job (a scan, redrive or discard of dead letters) on the host, and shows its progress.
+//! Runs a dead-letter job on the host, and shows its progress.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;

@@ -1,13 +1,11 @@
 //! `pumphouse dead-letters`: shows, redrives and discards the dead letters of a running host.
 //!
-//! Dead letters are kept in *destinations*, which are queues or topics on a broker. The host lists
-//! them from its *index*, which may be incomplete. A *scan* reads the destinations and updates the
-//! index.
+//! The host lists dead letters from its index, which may be incomplete until a scan updates it. The
+//! `lib.rs` of `host/dead-letters` explains those words.
 //!
-//! An *entry* of the index describes one dead letter: its id, its handler, its error and so on. The
-//! index also keeps a copy of the message, with its headers and body. The host *withholds* that
-//! message in two cases. Either the index had no room for the copy, or a sender may have forged the
-//! headers that name the dead letter's subscription and handler.
+//! The index keeps a copy of each dead letter's message, with its headers and body. The host
+//! *withholds* that message in two cases. Either the index had no room for the copy, or a sender
+//! may have forged the headers that name the dead letter's subscription and handler.
 
 mod discard;
 mod interrupt;

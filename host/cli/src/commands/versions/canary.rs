@@ -1,5 +1,5 @@
-//! Waits until a canary is promoted or rolled back. A *canary* is a new version that gets a share
-//! of the messages on trial. The hosts decide about it, and this command only watches.
+//! Waits until a canary is promoted or rolled back. The hosts decide about it, and this command
+//! only watches.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
