@@ -2,10 +2,9 @@
 //! queue's name, URL and ARN, and gives them one address. The checks for loops and for shared
 //! queues compare these addresses.
 //!
-//! A spelling has a name and a *scope*, such as a region and an account. Parts of the scope may be
-//! unknown. Two connections are in the same *place* if a plain name means the same queue on both.
-//! They must reach the same broker, and have the same `identity`, such as an AWS region and
-//! profile.
+//! A spelling has a name and a `Scope`, parts of which may be unknown. Two connections are in the
+//! same *place* if a plain name means the same queue on both. They must reach the same broker, and
+//! have the same `identity`, such as an AWS region and profile.
 //!
 //! Within a place, two spellings with the same name are the same resource unless their scopes
 //! differ. In different places, they are the same only if their scopes are completely known and

@@ -79,11 +79,10 @@ impl Config {
     /// The handlers for which a reload loses the records of handled messages, so that they may
     /// repeat work. Each pair has the old names of a subscription and of its handler.
     ///
-    /// Three things depend on those two names, so a rename loses them: the *marks* by which
-    /// `deduplicate` recognizes handled messages, the record of which handlers are done with a
-    /// message, and the idempotency keys of published messages. With `deduplicate`, only the
-    /// handler's name matters. Marks are also lost if `deduplicate.key` changes, or if they move
-    /// into or out of the handler's database.
+    /// Three things depend on those two names, so a rename loses them: the marks of `deduplicate`,
+    /// the record of which handlers are done with a message, and the idempotency keys of published
+    /// messages. With `deduplicate`, only the handler's name matters. Marks are also lost if
+    /// `deduplicate.key` changes, or if they move into or out of the handler's database.
     #[must_use]
     pub fn forgotten_handlers<'a>(old: &'a Self, new: &Self) -> Vec<(&'a str, &'a str)> {
         let mut forgotten = Vec::new();

@@ -1,8 +1,5 @@
 //! Describes how a subscription will behave, given its own settings, its handlers' settings and its
 //! broker's abilities (S-1). `pumphouse check` prints the description.
-//!
-//! *Native* refers to the broker's own dead-letter policy, as opposed to the host's
-//! `max_deliveries` and `dead_letter`.
 
 use std::collections::BTreeMap;
 use std::fmt;

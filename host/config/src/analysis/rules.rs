@@ -118,9 +118,9 @@ fn check_guarantees(subscription: &Subscription, report: &Report<'_>) {
     }
 }
 
-/// Refuses `deduplicate` for a handler with manual transactions (T-8). The record that a message
-/// was handled (its *mark*) must be committed together with all changes of the call, which is
-/// impossible if the handler commits separately.
+/// Refuses `deduplicate` for a handler with manual transactions (T-8). A message's mark must be
+/// committed together with all changes of the call, which is impossible if the handler commits
+/// separately.
 fn check_marks(subscription: &Subscription, config: &Config, report: &Report<'_>) {
     if subscription.deduplicate.is_none() {
         return;

@@ -169,8 +169,7 @@ fn check_publish_grants(
 }
 
 /// Warns if two handlers have the same database URL, and therefore the same PostgreSQL role. They
-/// could change each other's records of handled messages (the marks of `deduplicate`), so the host
-/// lets only one handler use a role.
+/// could change each other's marks, so the host lets only one handler use a role.
 fn check_databases(config: &Config, report: &Report<'_>) {
     let urls =
         || config.handlers.values().filter_map(|it| Some((it, &it.grants.database.as_ref()?.url)));

@@ -12,7 +12,7 @@ use super::condition::read_condition;
 use super::tenant::{HandlerConfig, handler_key_path};
 
 /// The maximum length of `handlers`. A message's handlers run one after another, and must all
-/// finish within one lease, the time for which the broker hides the message from other readers.
+/// finish within one lease.
 const MAX_BINDINGS: usize = 32;
 
 /// One entry of a subscription's `handlers`, or its only `handler`.

@@ -14,10 +14,9 @@ use pumphouse_reader::{Code, Parser, Problem, Table};
 
 const DEFAULT_LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9180);
 
-/// The most *heavy* instances, whatever `max_instances` says. A heavy instance includes an
-/// interpreter, as for Python or JavaScript. The sandbox reserves address space in advance for each
-/// kind of instance. With a higher limit, the process could run out of address space if
-/// `max_instances` is at its maximum.
+/// The most heavy instances, such as those of Python or JavaScript, whatever `max_instances` says.
+/// The sandbox reserves address space in advance for each kind of instance. With a higher limit,
+/// the process could run out of address space if `max_instances` is at its maximum.
 const MAX_HEAVY_INSTANCES: usize = 1_500;
 
 /// `[host]`.

@@ -224,9 +224,8 @@ impl Subscription {
         self.shared.is_some() || (!self.bindings.is_empty() && are_defined)
     }
 
-    /// The lease of its messages: how long the broker must hide a delivered message from other
-    /// readers. It covers one call of each of its handlers, and the other calls that a message in a
-    /// batch may have to wait for.
+    /// The lease of its messages. It covers one call of each of its handlers, and the other calls
+    /// that a message in a batch may have to wait for.
     #[must_use]
     pub fn lease(&self, handlers: &BTreeMap<String, HandlerConfig>) -> LeaseBudget {
         let own = self.handlers().filter_map(|name| handlers.get(name));
@@ -234,8 +233,7 @@ impl Subscription {
         let moving = if self.shared.is_some() { MOVE_DEADLINE } else { Duration::ZERO };
         LeaseBudget {
             deadline: deadlines + self.lease_for_batches + moving,
-            // Time to start the call, to publish a dead letter, and to send the outcome to the
-            // broker (to *settle* the message).
+            // Time to start the call, to publish a dead letter, and to settle the message.
             margin: 10 * SECOND,
             settle_timeout: 5 * SECOND,
             settle_tries: 3,
@@ -248,8 +246,8 @@ impl Subscription {
         self.dead_letter.as_ref().is_some_and(|sink| sink.endpoint.connection.is_store())
     }
 
-    /// Its *sinks*: the destinations that the file names in `dead_letter` and `invalid_message`,
-    /// each with that key.
+    /// The destinations that the file names in `dead_letter` and `invalid_message`, each with that
+    /// key.
     pub fn sinks(&self) -> impl Iterator<Item = (&'static str, &SinkConfig)> {
         sinks(&self.dead_letter, &self.invalid_message)
     }
