@@ -5,8 +5,7 @@
 //!
 //! # Example
 //!
-//! Each subscription's pump, which receives its messages and calls its handlers, reports events to
-//! an observer. A scrape shows them:
+//! Each subscription's pump reports events to an observer. A scrape shows them:
 //!
 //! ```
 //! use pumphouse_contract::ports::Event;

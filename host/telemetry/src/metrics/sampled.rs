@@ -21,7 +21,7 @@ pub struct HostStatus {
     pub handlers: Vec<HandlerStatus>,
     /// All tenants, with the usage of their handlers.
     pub tenants: Vec<TenantStatus>,
-    /// How the kernel confines the processes that run handlers (the workers), if that is known.
+    /// How the kernel confines the workers, if that is known.
     pub isolation: Option<IsolationStatus>,
     /// The embedded queues whose messages no subscription reads.
     pub unread_queues: Vec<UnreadQueue>,

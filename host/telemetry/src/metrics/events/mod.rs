@@ -1,9 +1,9 @@
 //! The metrics that count the events of a subscription.
 //!
 //! Events are reported to *observers*. A subscription with a single handler has one observer. With
-//! several handlers, each handler is called a *binding*, and has its own observer. The subscription
-//! as a whole then has a further observer, with the label `handler="TENANT/*"`. An observer omits
-//! the groups of metrics that its events never change.
+//! several handlers, each binding has its own observer. The subscription as a whole then has a
+//! further observer, with the label `handler="TENANT/*"`. An observer omits the groups of metrics
+//! that its events never change.
 
 mod calls;
 mod labels;

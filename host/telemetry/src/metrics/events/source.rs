@@ -1,5 +1,5 @@
-//! The metrics of receiving messages and of settling them, which means acknowledging or releasing
-//! them at the broker. A subscription does both once for all its handlers.
+//! The metrics of receiving and settling messages. A subscription does both once for all its
+//! handlers.
 
 use prometheus_client::metrics::counter::Counter;
 use pumphouse_contract::ports::{Event, SettleFailure};
