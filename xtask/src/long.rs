@@ -16,7 +16,7 @@ const RUNS: &str = "20";
 const SECONDS: &str = "60";
 
 /// Runs all conformance trials of these groups, or of all brokers, and writes their columns in
-/// `docs/results/conformance.md`. A trial is one test case on one configuration of a broker.
+/// `docs/results/conformance.md`.
 pub(crate) fn conformance(named: &[&str]) -> Result<()> {
     let known = Vec::from_iter([QUICK].into_iter().chain(brokers::ALL.iter().map(|it| it.name)));
     let groups = if named.is_empty() { &known } else { named };

@@ -83,8 +83,7 @@ fn write_secrets(sources: &Path) -> Result<PathBuf> {
     Ok(certificate)
 }
 
-/// Checks that the sandbox enforces a memory limit, and that the tenants' processes (the workers)
-/// are confined.
+/// Checks that the sandbox enforces a memory limit, and that the workers are confined.
 fn check_walls(pod: &Pod, client: &Client) -> Result<()> {
     client.deploy("hostile/attacks", "conformance")?;
     client.publish("attacks", &json!({ "do": "memory" }))?;
