@@ -1,5 +1,5 @@
 //! Alternates between the two sides of a comparison: the host, and the consumer that it is compared
-//! with. A *round* consists of one *turn* for each side.
+//! with. A *round* consists of one `Turn` for each side.
 
 use std::fmt;
 

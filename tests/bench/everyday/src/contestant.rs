@@ -1,6 +1,4 @@
-//! Starts and watches a *contestant*: a Pumphouse host, or a plain worker that runs the same
-//! handler without Pumphouse. A contestant receives orders from a broker, and sends their sums to
-//! the *service*. Contestants take *turns*, so that only one is busy at a time.
+//! Starts and watches a contestant. Contestants take turns, so that only one is busy at a time.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -29,7 +27,8 @@ const CALL_FAILED: &str = "handler failed";
 const PROBLEMS: [&str; 4] =
     [CALL_FAILED, "rejected message", "handler not available", "component not loaded"];
 
-/// A running host or worker.
+/// A running Pumphouse host or plain worker. It receives orders from a broker, and sends their sums
+/// to the HTTPS service.
 pub(crate) struct Contestant {
     pub(crate) process: Process,
     /// One queue for each handler.

@@ -1,6 +1,5 @@
 //! Measures an empty Rust handler on the embedded broker, with and without isolation. With
-//! isolation, the handler runs in a separate worker process for its tenant. The *baseline* is an
-//! optional second `pumphouse` program to compare with.
+//! isolation, the handler runs in a separate worker process for its tenant.
 
 use std::fmt::Debug;
 use std::path::PathBuf;

@@ -1,9 +1,13 @@
 //! Benchmarks the everyday job: an order from a broker is parsed and summed, sent to an HTTPS
 //! service, and acknowledged.
 //!
-//! The `pumphouse` program competes with plain workers for Node and Python. Each contestant is a
-//! process, and this program only starts and watches them, so it needs no optimized build. Run it
-//! with `cargo xtask bench everyday`. `docs/results/benchmarks.md` describes the method and the results.
+//! The `pumphouse` program competes with plain *workers* for Node and Python, which run the same
+//! handler without Pumphouse. The *baseline* is an optional second `pumphouse` program to compare
+//! with. Each of these is a `Contestant` (see `contestant.rs`).
+//!
+//! Each contestant is a process, and this program only starts and watches them, so it needs no
+//! optimized build. Run it with `cargo xtask bench everyday`. `docs/results/benchmarks.md`
+//! describes the method and the results.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command-line tool")]
 
 mod backlog;

@@ -1,8 +1,6 @@
 //! Turns the benchmark's measurements into Markdown tables.
 //!
-//! A *worker* is a plain consumer without Pumphouse. The *baseline* is an optional second
-//! `pumphouse` program to compare with, and *now* is the program under test. A *target* is the
-//! result that we aim for.
+//! In the tables, *now* is the program under test. A *target* is the result that we aim for.
 
 use std::collections::BTreeMap;
 use std::fmt;

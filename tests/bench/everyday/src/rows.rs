@@ -1,8 +1,5 @@
 //! Defines the rows of the benchmark's tables: which contestants each row compares, and the result
 //! that we aim for.
-//!
-//! A *contestant* is a Pumphouse host or a plain *worker*, which runs the same handler without
-//! Pumphouse. It receives orders from a broker, and sends their sums to a *service*.
 
 use std::fmt;
 

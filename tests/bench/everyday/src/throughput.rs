@@ -1,7 +1,6 @@
 //! Measures messages per second.
 //!
-//! A *contestant* is a Pumphouse host or a plain worker, and a *heat* is a group of contestants to
-//! compare. All members of a heat keep running, and take *turns*: only one has messages at a time.
+//! All members of a heat keep running, and take turns: only one has messages at a time.
 
 use std::fmt;
 use std::thread::sleep;

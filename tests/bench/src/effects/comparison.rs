@@ -1,5 +1,5 @@
-//! Lets the host and a hand-written *plain consumer* take turns at handling the same messages. Each
-//! side must publish one *event* for each distinct message, and this module checks that.
+//! Lets the host and a plain consumer take turns at handling the same messages. Each side must
+//! publish one event for each distinct message, and this module checks that.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Compares a host that runs the example `ledger` with a hand-written *plain consumer*. Each
-//! message is a transfer, which changes two balances, adds an entry and publishes an event.
+//! Compares a host that runs the example `ledger` with a plain consumer. Each message is a
+//! transfer, which changes two balances, adds an entry and publishes an event.
 
 use std::fs;
 use std::path::Path;

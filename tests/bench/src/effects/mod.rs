@@ -1,5 +1,5 @@
-//! Compares handlers that publish and use SQL with a hand-written consumer that gives the same
-//! guarantees.
+//! Compares handlers that publish and use SQL with a *plain consumer*, which is hand-written and
+//! gives the same guarantees.
 
 mod comparison;
 mod forward;

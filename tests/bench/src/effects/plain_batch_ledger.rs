@@ -1,9 +1,8 @@
 //! A hand-written consumer that does the same as the handler `ledger-batch`. It runs the same SQL
 //! as prepared statements, in one transaction for each batch.
 //!
-//! For each transfer, it also writes a *mark*: a row with the message's key and its event. A
-//! duplicate message finds the mark, so it moves no money, and only publishes the stored event
-//! again.
+//! For each transfer, it also writes a mark, with the message's key and its event. A duplicate
+//! message finds the mark, so it moves no money, and only publishes the stored event again.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,8 @@
 //! A hand-written consumer that does the same as the example `ledger`. It runs the same SQL as
 //! prepared statements, in one transaction for each message.
 //!
-//! It also writes a *mark*: a row with the message's key and its event. A duplicate message finds
-//! the mark, so it moves no money, and only publishes the stored event again.
+//! It also writes a mark, with the message's key and its event. A duplicate message finds the mark,
+//! so it moves no money, and only publishes the stored event again.
 
 use anyhow::{Context, Result, ensure};
 use futures_util::future::{try_join, try_join_all};

@@ -1,5 +1,5 @@
 //! Compares a host on RocketMQ with a hand-written consumer that uses the same client library, on
-//! the same broker. A *pop* is RocketMQ's request to receive messages.
+//! the same broker.
 
 mod plain;
 mod server;

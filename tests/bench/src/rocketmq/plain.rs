@@ -1,6 +1,5 @@
-//! A good consumer as a developer would write it by hand with RocketMQ's client. Several loops
-//! *pop* (receive) a batch, handle its messages concurrently, and acknowledge them with concurrent
-//! requests.
+//! A good consumer as a developer would write it by hand with RocketMQ's client. Several loops pop
+//! a batch, handle its messages concurrently, and acknowledge them with concurrent requests.
 //!
 //! A client handle allows only one request at a time, so each request in progress uses its own
 //! handle.

@@ -1,8 +1,8 @@
-//! Measures the work that messages and idle hosts cause in the store, the PostgreSQL database that
-//! hosts share. Estimates the store's limits from that.
+//! Measures the work that messages and idle hosts cause in the shared store, on PostgreSQL.
+//! Estimates the store's limits from that.
 //!
-//! A subscription with `deduplicate` writes a *mark* to the store for each handled message. The
-//! store *purges* marks when they have expired.
+//! A subscription with `deduplicate` writes a mark to the store for each handled message. The store
+//! purges marks when they have expired.
 
 mod server;
 
