@@ -3,9 +3,8 @@
 //! On a FIFO topic the group's offset is enough: a queue's offset advances only when its first
 //! message is acknowledged.
 //!
-//! On a normal topic, the offsets don't tell. A consumer *pops* messages, which means that it
-//! receives them with a lease. The broker logs a *checkpoint* for each pop and each change of a
-//! lease, and an entry for each acknowledgement. When a checkpoint expires without an
+//! On a normal topic, the offsets don't tell. The broker logs a `Checkpoint` for each pop and each
+//! change of a lease, and an entry for each acknowledgement. When a checkpoint expires without an
 //! acknowledgement, the broker puts a *copy* of the message on the group's retry topic.
 //!
 //! This module reads that log, which removes nothing. A message is done when every checkpoint of

@@ -47,8 +47,8 @@ impl Leases {
     }
 }
 
-/// Withholds a stream's messages while too many are *outstanding*: sent, and neither acknowledged
-/// nor released without a delay. See `max_outstanding_messages` and `max_outstanding_bytes`.
+/// Withholds a stream's messages while too many are outstanding. See `max_outstanding_messages` and
+/// `max_outstanding_bytes`.
 pub(super) struct FlowControl {
     leases: Arc<Leases>,
     lease: Duration,
