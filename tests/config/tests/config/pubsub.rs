@@ -1,5 +1,5 @@
 //! Tests the errors for a Pub/Sub configuration, especially one with keys that belong to another
-//! broker. The *native* policy is the broker's own dead-letter policy, in the key `native`.
+//! broker.
 
 use pumphouse_config::Code;
 use pumphouse_contract::Severity;

@@ -80,8 +80,7 @@ fn a_handler_inherits_its_tenants_limits() {
     assert_eq!(handler.grants.config["api.key"], Setting::Secret(Secret::Env("API_KEY".into())));
 }
 
-/// Also checks that `dead_letter` alone doesn't give the queue a *native* policy, which is the
-/// broker's own dead-letter policy (C-15).
+/// Also checks that `dead_letter` alone doesn't give the queue a native policy (C-15).
 #[test]
 fn every_key_of_a_subscription_is_read() {
     let text = with_sqs(
