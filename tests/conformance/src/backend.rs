@@ -1,8 +1,4 @@
 //! The trait through which the conformance suite uses a broker. Each tested broker implements it.
-//!
-//! A *case* tests one delivery rule, and a *trial* is one run of a case on one broker. To *release*
-//! a message is to return it to its queue. A *native* limit is a delivery limit that the broker
-//! applies, rather than the host.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

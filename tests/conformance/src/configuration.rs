@@ -1,5 +1,4 @@
-//! Describes a broker's features to the cases of the conformance suite. A *trial* is one run of a
-//! case on one configuration.
+//! Describes a broker's features to the cases of the conformance suite.
 
 use std::time::Duration;
 

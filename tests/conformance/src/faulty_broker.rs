@@ -1,5 +1,5 @@
-//! Wraps a real broker, so that a case can simulate failures. The wrapper can break *sinks*, which
-//! publish messages, and the readers with which redrive jobs receive dead letters.
+//! Wraps a real broker, so that a case can simulate failures. The wrapper can break sinks, and the
+//! readers with which redrive jobs receive dead letters.
 
 use std::collections::HashMap;
 use std::sync::Arc;

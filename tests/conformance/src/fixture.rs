@@ -1,5 +1,5 @@
-//! Gives a conformance case its queues, and the hosts that read them. Each *trial* (one run of a
-//! case on one broker) has its own fixture. A *copy* is a dead letter.
+//! Gives a conformance case its queues, and the hosts that read them. Each trial has its own
+//! fixture.
 
 use std::fmt::{Debug, Write};
 use std::future::Future;

@@ -1,8 +1,5 @@
 //! Runs a real host for a conformance case, and records its calls, events and logs. The case can
 //! also make the host's requests to the broker fail.
-//!
-//! The *pump* is the loop that receives a subscription's messages and calls its handler. To
-//! *settle* a message is to acknowledge it, or to *release* it back to its source.
 
 use std::fmt::Write;
 use std::sync::Arc;

@@ -24,12 +24,16 @@
 //! your broker and a WebAssembly handler. On Linux, the handler must run in a confined worker
 //! process.
 //!
-//! Each case runs in two *dispatch modes*: with sequential calls, and with concurrent calls. One
-//! such run is a *trial*, and is named `rule/configuration/dispatch[/server]`, such as `C-4/SQS
-//! FIFO/sequential/elasticmq`.
+//! Each case runs on each [`Configuration`] and server, in both modes of [`Dispatch`]: with
+//! sequential calls, and with concurrent calls. One such run is a *trial*, and is named
+//! `rule/configuration/dispatch[/server]`, such as `C-4/SQS FIFO/sequential/elasticmq`.
 //!
-//! A trial runs once more if its broker stalled and its only failure is a delivery count that is too
-//! high. The run then ends with a line that starts with `retried: `.
+//! A trial runs once more if its broker stalled and its only failure is a delivery count that is
+//! too high. The run then ends with a line that starts with `retried: `.
+//!
+//! The cases also use words that other crates explain: copy, original and budget (`copy.rs` and
+//! `Budget` in `host/contract`), native (`NativePolicy` in `host/brokers/common`), and entry
+//! (`host/dead-letters`).
 
 mod allocations;
 mod backend;

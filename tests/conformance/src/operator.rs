@@ -1,5 +1,4 @@
-//! Lets a conformance case act as an operator who redrives and discards dead letters. Each such
-//! request is a *job*. An *entry* is a dead letter's record in the host's index.
+//! Lets a conformance case act as an operator who redrives and discards dead letters.
 
 use std::sync::Arc;
 use std::time::Duration;

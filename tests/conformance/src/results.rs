@@ -1,5 +1,4 @@
-//! Collects the results of the conformance suite. A *case* tests one rule, and a *trial* is one run
-//! of a case on one broker.
+//! Collects the results of the conformance suite.
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;

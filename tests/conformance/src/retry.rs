@@ -1,4 +1,4 @@
-//! Decides whether a failed *trial* (one run of a conformance case) runs again.
+//! Decides whether a failed trial runs again.
 //!
 //! If the machine stalls, a receive can time out although the broker has counted its delivery. The
 //! message then reaches the handler with a higher count. The delivery rules allow that (C-2), but

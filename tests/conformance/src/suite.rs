@@ -1,6 +1,4 @@
-//! Runs the conformance suite. A *case* tests one delivery rule, and a *configuration* is one way
-//! to use a broker. A *trial* is one run of a case: on one configuration and server, and in one
-//! *dispatch mode* (sequential or concurrent calls).
+//! Runs the conformance suite.
 
 use std::io::{Write, stdout};
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -1,8 +1,7 @@
 //! Compares a run's results with the tables in `docs/results/conformance.md`, or writes them there.
 //!
 //! Several test programs share that page. Each owns the columns of its configurations, and leaves
-//! the others as they are. A *configuration* is one way to use a broker, and a *trial* is one run
-//! of a test case on one configuration.
+//! the others as they are.
 
 use std::collections::HashMap;
 use std::process::{Command, ExitCode};

@@ -1,6 +1,5 @@
-//! Wrappers that record a host's requests to a broker, and can make some of them fail. They wrap a
-//! *source*, which receives messages, and a *sink*, which publishes them. To *settle* a message is
-//! to acknowledge it, or to *release* it back to its queue.
+//! Wrappers that record a host's requests to a broker, and can make some of them fail. They wrap
+//! sources and sinks.
 //!
 //! These failures happen inside the host. Where it can, a backend with a server causes them on the
 //! network instead, with a proxy.

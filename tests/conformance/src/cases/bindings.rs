@@ -1,8 +1,6 @@
 //! Cases for subscriptions with several handlers (C-20, D-3, S-4).
 //!
-//! A *binding* is one handler's entry in such a subscription. The *budget* is `max_deliveries`,
-//! which the handlers share. A *copy* is a dead letter, and an *entry* is its record in the host's
-//! index. The command `by-role` gives each handler a different instruction.
+//! The handlers share the budget. The command `by-role` gives each handler a different instruction.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,4 @@
-//! Cases for the delivery limit `max_deliveries`, which the code calls the *budget* (C-4, C-5). A
-//! *copy* is a dead letter.
+//! Cases for the budget, `max_deliveries` (C-4, C-5).
 
 use anyhow::{Result, ensure};
 use futures_util::future::try_join_all;

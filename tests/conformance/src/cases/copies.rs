@@ -1,5 +1,5 @@
 //! Cases for reading dead letters, and for ordinary messages that carry a dead letter's metadata
-//! (C-7). A dead letter is also called a *rejected copy* here.
+//! (C-7).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,4 @@
-//! Cases for the contents of a dead letter (C-11). It is called a *copy* here, because the host
-//! publishes a copy of the rejected message.
+//! Cases for the contents of a dead letter (C-11).
 
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;

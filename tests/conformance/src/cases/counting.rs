@@ -1,6 +1,5 @@
 //! Cases for the delivery count, which the broker keeps and the host passes to the handler (C-1,
-//! C-2, C-3, C-8). To *release* a message is to return it to its source, and to *settle* it is to
-//! acknowledge or release it.
+//! C-2, C-3, C-8).
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! Cases for messages that kill the host (C-17). No host is really killed: a case prepares the
-//! store as the crashes would have left it. A *copy* is a dead letter.
+//! store as the crashes would have left it.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! Cases for deduplication, with the real store (S-5). The host writes a *mark* to the store for
-//! each handled message before it acknowledges it, and skips messages that already have a mark.
+//! Cases for deduplication, with the real store (S-5). The host must write a message's mark before
+//! it acknowledges the message.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -1,8 +1,5 @@
 //! Cases in which the host fails to publish a dead letter, or to remove or release a message (C-9,
 //! C-13, C-14, C-15).
-//!
-//! To *release* a message is to return it to its source. A *copy* is a dead letter. The *native*
-//! limit is a delivery limit that the broker applies, independently of `max_deliveries`.
 
 use std::time::Duration;
 

@@ -1,8 +1,7 @@
-//! Cases for *findings*: the warnings and errors that the host reports about a configuration, given
-//! the settings of the broker's queues (F-1 to F-7).
+//! Cases for the findings that the host reports about a configuration, given the settings of the
+//! broker's queues (F-1 to F-7).
 //!
-//! The *budget* is `max_deliveries`. A *native* limit is a delivery limit that the broker applies,
-//! and an *advisory* limit is one that only other clients apply.
+//! An *advisory* limit is a delivery limit that only other clients apply.
 
 use std::time::Duration;
 

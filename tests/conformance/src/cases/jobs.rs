@@ -1,5 +1,4 @@
-//! Cases for *jobs*, which redrive or discard dead letters: how they refuse, stop and report (D-5
-//! to D-9). An *entry* is a dead letter's record in the host's index.
+//! Cases for dead-letter jobs: how they refuse, stop and report (D-5 to D-9).
 
 use std::sync::atomic::Ordering::SeqCst;
 

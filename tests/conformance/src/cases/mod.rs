@@ -1,9 +1,7 @@
-//! The cases of the conformance suite. Each tests one statement of a rule in
-//! `docs/how-it-works/rules.md`.
+//! The cases of the conformance suite, for the rules in `docs/how-it-works/rules.md`.
 //!
-//! A case runs for every configuration of a broker, on each of its servers, with sequential and
-//! with concurrent calls. One such run is a *trial*. If a configuration lacks the feature that a
-//! case tests, the case checks the behaviour without it.
+//! If a configuration lacks the feature that a case tests, the case checks the behaviour without
+//! it.
 //!
 //! The body of a test message is a JSON command that tells the test handler what to do. This file
 //! has the helpers that build those commands.

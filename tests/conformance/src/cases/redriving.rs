@@ -1,6 +1,5 @@
-//! Cases for redrives, which give a dead letter to its handler again (D-1 to D-4). A redrive either
-//! calls the handler directly, or publishes the message to its source. An *entry* is a dead
-//! letter's record in the host's index.
+//! Cases for redrives (D-1 to D-4). A redrive either calls the handler directly, or publishes the
+//! message to its source.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::SeqCst;

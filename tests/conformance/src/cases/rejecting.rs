@@ -1,5 +1,4 @@
-//! Cases for the destination that a rejected message goes to (C-10, C-12). A *copy* is a dead
-//! letter.
+//! Cases for the destination that a rejected message goes to (C-10, C-12).
 
 use anyhow::{Context, Result};
 use pumphouse_contract::Delivery;

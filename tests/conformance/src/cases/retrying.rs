@@ -1,5 +1,4 @@
-//! Cases for backoff, delays, the retry window, and the three kinds of failure (S-2 to S-4). To
-//! *release* a message is to return it to its source, with a delay. A *copy* is a dead letter.
+//! Cases for backoff, delays, the retry window, and the three kinds of failure (S-2 to S-4).
 
 use std::time::{Duration, Instant};
 

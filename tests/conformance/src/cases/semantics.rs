@@ -1,6 +1,5 @@
 //! Checks that a source has the capabilities that it declares, and that a destination reports its
-//! *depth*, the number of its messages (S-1, S-7). To *settle* a message is to acknowledge it, or
-//! to *release* it back to its queue.
+//! *depth*, the number of its messages (S-1, S-7).
 
 use std::time::{Duration, Instant};
 

@@ -1,6 +1,5 @@
-//! Checks that the host receives only messages that it can handle (C-18), and that it *settles*
-//! each delivery once (C-19). To settle a delivery is to acknowledge it, or to *release* it back to
-//! its source.
+//! Checks that the host receives only messages that it can handle (C-18), and that it settles each
+//! delivery once (C-19).
 
 use std::collections::HashMap;
 use std::sync::Arc;

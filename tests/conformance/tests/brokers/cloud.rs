@@ -1,5 +1,5 @@
 //! The common part of `--cloud sqs` and `--cloud pubsub`, which run the conformance suite in a real
-//! cloud account (ADR 99). A *trial* is one run of a test case.
+//! cloud account (ADR 99).
 
 use std::collections::BTreeSet;
 use std::io::{Write, stdout};

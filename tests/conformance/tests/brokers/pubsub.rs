@@ -1,5 +1,5 @@
 //! Adapts the Google Pub/Sub emulator to the conformance suite: pulled or streamed, with and
-//! without ordering keys. A *trial* is one run of a test case.
+//! without ordering keys.
 //!
 //! Each queue is a topic and a subscription with the same name. Hosts reach the emulator through
 //! the trial's own proxy, which counts their calls, simulates failures, and applies Google's flow
@@ -7,11 +7,9 @@
 //! would.
 //!
 //! Pub/Sub counts deliveries only if a subscription has a dead-letter policy, so every queue has
-//! one by default. Its limit (the *native* limit) is higher than any case needs, unless the case
-//! sets another.
+//! one by default. Its limit is higher than any case needs, unless the case sets another.
 //!
-//! A *probe* is a second subscription on a queue's topic. The suite uses it to count the queue's
-//! messages.
+//! The suite counts a queue's messages with a probe (see `backlog/pubsub.rs` in `tests/brokers`).
 
 pub(crate) mod cloud;
 mod rest;

@@ -1,5 +1,4 @@
-//! Adapts RabbitMQ 4 to the conformance suite, with quorum queues and classic queues. A *trial* is
-//! one run of a test case.
+//! Adapts RabbitMQ 4 to the conformance suite, with quorum queues and classic queues.
 //!
 //! Hosts reach the server through the trial's own proxy, which can cut their connections. The case
 //! itself uses its queues without the proxy.

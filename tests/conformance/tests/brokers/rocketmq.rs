@@ -1,5 +1,4 @@
-//! Adapts Apache RocketMQ 5 to the conformance suite, with normal topics and FIFO topics. A *trial*
-//! is one run of a test case.
+//! Adapts Apache RocketMQ 5 to the conformance suite, with normal topics and FIFO topics.
 //!
 //! Each of the suite's queues is a topic and a consumer group with the same name. Hosts reach the
 //! name server and the broker through the trial's own proxy, which counts their calls and simulates

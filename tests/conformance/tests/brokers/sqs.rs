@@ -1,5 +1,4 @@
-//! Adapts emulators of SQS to the conformance suite, with messages sent directly or through SNS. A
-//! *trial* is one run of a test case.
+//! Adapts emulators of SQS to the conformance suite, with messages sent directly or through SNS.
 //!
 //! Hosts reach the server through the trial's own proxy, which counts their calls and simulates
 //! failures. The case itself reads queues without the proxy, and sends messages as another program

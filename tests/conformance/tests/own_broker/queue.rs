@@ -1,5 +1,5 @@
 //! The queues of the example broker `tiny`. They are unordered and in memory, with leases and a
-//! delivery counter. To *settle* a delivery is to remove its message, or to release it for a retry.
+//! delivery counter.
 
 use std::collections::HashMap;
 use std::future::ready;

@@ -1,9 +1,8 @@
 //! Adapts the real Google Pub/Sub to the conformance suite, in the project that the environment
 //! names. The suite's own requests use the same credentials as the host.
 //!
-//! Each queue is a topic and a subscription with the same name. A *probe* is a second subscription
-//! on that topic, with which the suite counts the queue's messages. `native` is a subscription's
-//! dead-letter policy.
+//! Each queue is a topic and a subscription with the same name. The suite counts its messages with
+//! a probe.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -95,8 +95,8 @@ pub(super) async fn send(endpoint: &str, queue: &str, message: Outgoing) -> Resu
     Ok(())
 }
 
-/// Converts the headers to Pub/Sub's attributes. Fails for a dead letter (a "rejected copy"),
-/// because only the host sends those.
+/// Converts the headers to Pub/Sub's attributes. Fails for a dead letter, because only the host
+/// sends those.
 pub(super) fn attributes(message: &Outgoing) -> Result<HashMap<String, String>> {
     ensure!(message.rejection.is_none(), "only the host sends rejected copies");
     message.headers.iter().map(attribute).collect()
