@@ -1,5 +1,4 @@
-//! Builds the `pumphouse` binary for the tests, and the guests: the WebAssembly handlers in
-//! `guests/` that the tests run.
+//! Builds the `pumphouse` binary for the tests, and the guests in `guests/` that the tests run.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};

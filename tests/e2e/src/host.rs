@@ -200,8 +200,8 @@ impl Host {
         }
     }
 
-    /// Waits until this host has called the conformance guest (the test handler, see `script.rs`)
-    /// with each of these messages.
+    /// Waits until this host has called the conformance guest (see `script.rs`) with each of these
+    /// messages.
     pub fn wait_for_calls(&self, ids: &[String]) {
         self.wait_until(TIMEOUT, "the calls", || {
             let calls = self.log.calls();

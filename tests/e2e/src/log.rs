@@ -26,7 +26,7 @@ pub struct Line {
     value: Arc<Value>,
 }
 
-/// A call of the conformance guest, the test handler that logs each message that it gets.
+/// A call of the conformance guest, which logs each message that it gets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
     /// The message's id.

@@ -1,5 +1,5 @@
-//! Finds a host's workers (the child processes that run tenants' handlers), and measures the
-//! processor time and memory of a process together with its children.
+//! Finds a host's workers, and measures the processor time and memory of a process together with
+//! its children.
 
 use std::fs;
 

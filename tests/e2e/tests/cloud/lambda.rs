@@ -1,5 +1,4 @@
-//! Checks the events that a function written for AWS Lambda gets from SQS and SNS. A "rehearsal" is
-//! a run of `pumphouse check --connect`.
+//! Checks the events that a function written for AWS Lambda gets from SQS and SNS.
 
 use std::time::Duration;
 

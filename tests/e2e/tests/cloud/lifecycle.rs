@@ -1,7 +1,4 @@
 //! Tests that run on every broker: the start, outages, crashes and the shutdown of a host.
-//!
-//! A "rehearsal" is a run of `pumphouse check --connect`, which tries the configuration against the
-//! real servers without changing anything.
 
 use std::time::{Duration, Instant};
 
@@ -358,7 +355,7 @@ pub(crate) fn dead_letters_are_found_and_redriven_without_an_index<B: Broker>() 
     });
     assert_eq!(host.stop(), 0);
 
-    // Delete the index, which is the host's own record of the dead letters in the broker's queues.
+    // Delete the index of dead letters.
     for suffix in ["", "-wal", "-shm"] {
         let _ = std::fs::remove_file(env.path(&format!("state/dead-letters.db{suffix}")));
     }

@@ -2,6 +2,7 @@
 //! simulates faults.
 //!
 //! The tests in `lifecycle` run on every broker. The conformance suite tests the delivery rules.
+//! For a rehearsal, see `commands/check/rehearsal.rs` in `host/cli`.
 #![allow(
     missing_docs,
     clippy::expect_used,

@@ -1,5 +1,4 @@
-//! Checks the jobs that are meant to fail, which show what a library does with an error. A job is
-//! the task that a test handler does with one library.
+//! Checks the jobs that are meant to fail, which show what a library does with an error.
 
 use pumphouse_e2e::{Host, TIMEOUT, TestEnv};
 use serde_json::json;

@@ -1,6 +1,9 @@
 //! Builds handlers that use well-known libraries, and lets each library do its job against moto (an
 //! emulator of AWS), httpbin and real servers. `tests/libraries/README.md` describes the projects.
 //!
+//! A *job* is the task that a test handler does with one library, when it gets a message with that
+//! library's name.
+//!
 //! `cargo xtask test --all` runs only the projects named `common`. `cargo xtask libraries` sets
 //! `PUMPHOUSE_ALL_LIBRARIES`, runs all, and writes `docs/results/libraries.md` if they pass. With
 //! `--newest`, it also sets `PUMPHOUSE_NEWEST_LIBRARIES`, and doesn't write that page.

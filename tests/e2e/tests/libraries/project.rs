@@ -10,9 +10,8 @@ use serde_json::{Value, json};
 use crate::list::{Language, Library};
 use crate::{COMMON, failures, own_commits, sockets, sql_js};
 
-/// Builds a project and runs the job of each of its libraries. A job is the task that the handler
-/// does with one library, when it gets a message with that library's name. The handler must
-/// acknowledge every job that isn't meant to fail.
+/// Builds a project and runs the job of each of its libraries. The handler must acknowledge every
+/// job that isn't meant to fail.
 pub(crate) fn do_jobs(language: &Language, project: &str, folder: &Path) {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let moto = runtime.block_on(Moto::start()).expect("moto");

@@ -1,5 +1,4 @@
-//! The features that one run of the random test combines. "The orders" are the main subscription
-//! and its messages, and "events" are the messages that its handlers publish.
+//! The features that one run of the random test combines.
 
 use std::time::Duration;
 
@@ -12,8 +11,7 @@ use crate::common::one_of;
 /// The handlers of the orders.
 const HANDLERS: [&str; 3] = ["billing", "shipping", "statistics"];
 
-/// A `deduplicate.ttl` so short that the host's records of handled messages (marks) expire during a
-/// run.
+/// A `deduplicate.ttl` so short that marks expire during a run.
 pub(crate) const SHORT_TTL: Duration = Duration::from_secs(4);
 /// The retention of the queues that the test creates on SQS.
 pub(crate) const RETENTION_SECONDS: i64 = 3_600;

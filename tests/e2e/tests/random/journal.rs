@@ -1,6 +1,5 @@
-//! The journal of a run of the random test: which steps (faults and commands) the test took, and
-//! what the commands answered. The checker uses it to decide whether a step explains a repeat or a
-//! failure.
+//! The journal of a run of the random test: which steps the test took, and what the commands
+//! answered. The checker uses it to decide whether a step explains a repeat or a failure.
 
 use jiff::{SignedDuration, Timestamp};
 

@@ -1,5 +1,10 @@
 //! Runs hosts with random combinations of features, commands and faults, and checks that no message
 //! is lost. `README.md` in this folder explains the test.
+//!
+//! - A *step* is a fault or an operator's command during a run.
+//! - *Orders* are the messages of the main subscription, which is named `orders`. *Events* are the
+//!   messages that its handlers publish.
+//! - The *neighbour* is a second tenant that must not be affected.
 #![allow(
     missing_docs,
     clippy::expect_used,

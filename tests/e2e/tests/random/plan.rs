@@ -1,6 +1,5 @@
 //! The plan of one run of the random test, which follows from its seed: the features, and the steps
-//! of each round. A step is an operator's command or a fault. "Orders" are the messages of the main
-//! subscription.
+//! of each round.
 
 use std::collections::BTreeSet;
 use std::fmt;

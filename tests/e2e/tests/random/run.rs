@@ -1,6 +1,5 @@
-//! One run of the random test. It starts the hosts, takes the steps (commands and faults) while
-//! messages flow, and waits until the sources are empty. "Orders" are the messages of the main
-//! subscription.
+//! One run of the random test. It starts the hosts, takes the steps while messages flow, and waits
+//! until the sources are empty.
 
 use std::fs;
 use std::path::PathBuf;

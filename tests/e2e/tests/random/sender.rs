@@ -1,6 +1,5 @@
 //! Makes the messages of a run of the random test, sends them, and remembers them for the checker.
-//! "Orders" are the messages of the main subscription, and a "good" message is one that no handler
-//! fails.
+//! A "good" message is one that no handler fails.
 
 use jiff::Timestamp;
 use rand::RngExt;

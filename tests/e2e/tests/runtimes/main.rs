@@ -2,6 +2,8 @@
 //! small function, and its verdict says whether both behaved the same. Each verdict must be the one
 //! in `docs/results/runtimes.md`. `tests/runtimes/README.md` describes the cases.
 //!
+//! The handler and the real runtime are the two *sides*.
+//!
 //! `cargo xtask test --all` runs only the projects in `cases/`, and few sequences of `transactions/`.
 //! `cargo xtask runtimes` sets
 //! `PUMPHOUSE_ALL_RUNTIMES`, and its `--write` sets `PUMPHOUSE_WRITE_RUNTIMES`.

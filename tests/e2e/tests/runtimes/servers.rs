@@ -1,5 +1,4 @@
-//! The servers that the cases call. The handler and the real runtime (the two "sides") use the same
-//! ones.
+//! The servers that the cases call. Both sides use the same ones.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};

@@ -1,6 +1,5 @@
-//! Gives the two sides of the comparison, a handler and the real runtime, the same messages with
-//! the same pauses. A case is a small function that both sides run. Its effects are the requests
-//! that it sends to a recording server.
+//! Gives both sides the same messages with the same pauses. A case's effects are the requests that
+//! it sends to a recording server.
 
 use std::thread::sleep;
 use std::time::Duration;

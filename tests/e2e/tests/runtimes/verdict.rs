@@ -1,5 +1,4 @@
-//! Judges a case (a small function) by comparing what it did in a handler with what it did in the
-//! real runtime.
+//! Judges a case by comparing what it did in a handler with what it did in the real runtime.
 
 use crate::side::{Observation, Outcome};
 

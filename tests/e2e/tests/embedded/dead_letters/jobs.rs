@@ -1,5 +1,5 @@
-//! Checks which events end a dead-letter job, and which don't. A job is a redrive, discard or scan
-//! that runs in the host. The command only starts the job and follows its progress.
+//! Checks which events end a dead-letter job, and which don't. The job runs in the host. The
+//! command only starts it and follows its progress.
 
 use std::fs::{self, File};
 use std::process::{Child, Stdio};

@@ -1,5 +1,4 @@
-//! Deploys canaries to a single host. A canary is a new version on trial, which gets a share of the
-//! messages until the host promotes it or rolls it back.
+//! Deploys canaries to a single host.
 
 use std::thread;
 

@@ -275,7 +275,6 @@ fn t_7_a_redrive_repeats_a_committed_transaction_only_by_force() {
     let host = env.start();
     host.wait_for_line("table of marks created");
 
-    // A mark is the row that records a committed message, together with its outgoing messages.
     // These defaults make a new mark look like an existing one whose outgoing messages are damaged.
     // So the host believes that the transaction was committed before a crash, and rejects the
     // message.

@@ -95,10 +95,10 @@ fn assert_order(env: &TestEnv, ids: &[String]) {
     }
 }
 
-/// A kill may come after the host has stored a dead letter (a copy) but before it has removed the
-/// original. It may also come after the host has marked a message as handled but before it has
-/// acknowledged it. In both cases the message is delivered again. It must not become a second dead
-/// letter, and must not be lost (rules C-9, C-19 and S-5).
+/// A kill may come after the host has stored a dead letter but before it has removed the original.
+/// It may also come after the host has marked a message as handled but before it has acknowledged
+/// it. In both cases the message is delivered again. It must not become a second dead letter, and
+/// must not be lost (rules C-9, C-19 and S-5).
 fn kills_during_rejection_and_deduplication_lose_nothing() {
     let env = TestEnv::new(&work(
         "concurrency = 8\ndead_letter = { embedded.queue = \"dead\" }\ndeduplicate = {}\nretry = { backoff = \"100ms\" }",

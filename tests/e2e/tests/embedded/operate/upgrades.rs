@@ -355,9 +355,9 @@ pub(crate) mod shared {
             let host = start_and_continue(&env, release, "shared");
             assert_eq!(server.select_text(DESCRIBE_TABLES), new.select_text(DESCRIBE_TABLES));
 
-            // The recorded database says that order 1 was handled. That record (its mark) contains
-            // the event that the handler published. A duplicate of the order must make the host
-            // publish that event again, with the same idempotency key.
+            // The recorded database says that order 1 was handled. Its mark contains the event that
+            // the handler published. A duplicate of the order must make the host publish that event
+            // again, with the same idempotency key.
             env.publish_with("ledger", &["--header", "order=1"], &done());
             host.wait_until(TIMEOUT, "the mark's message", || env.peek("events").len() == 2);
             let events = env.peek("events");

@@ -1,5 +1,4 @@
-//! Shares the snapshots of the interpreters between projects. A snapshot is the component with an
-//! initialized Python or JavaScript interpreter that `pumphouse build` makes for a project.
+//! Shares the snapshots of the interpreters between projects.
 //!
 //! Each build makes a snapshot with different bytes, so a host can't reuse the compiled code of
 //! another build. Compiling takes a minute for Python. To save that time, only the tests of

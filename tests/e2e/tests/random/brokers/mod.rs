@@ -1,9 +1,6 @@
 //! The trait `Broker`, through which the random test uses every broker, and the queues of a run.
 //! Hosts reach the broker through proxies that can simulate faults, and the test reaches it
 //! directly.
-//!
-//! "Orders" are the messages of the main subscription, and "events" are the messages that its
-//! handlers publish.
 
 mod embedded;
 mod kafka;

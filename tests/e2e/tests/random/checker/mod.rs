@@ -2,8 +2,8 @@
 //! and databases contain. Each of the five promises in `docs/how-it-works/delivery.md` has a
 //! module.
 //!
-//! A step is a fault or an operator's command during the run. No check refers to a particular step.
-//! The checks know only the [`Effect`]s that steps declare, such as "may interrupt calls".
+//! No check refers to a particular step. The checks know only the [`Effect`]s that steps declare,
+//! such as "may interrupt calls".
 
 mod delays;
 mod deploying;

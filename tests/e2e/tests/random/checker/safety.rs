@@ -1,7 +1,7 @@
 //! Checks the promise that no message is acknowledged or removed before its work is safe.
 //!
-//! Each call of the test's handler may write a row and publish an event. A step is a fault or
-//! command during the run. Codes such as T-1 are rules in `docs/how-it-works/rules.md`.
+//! Each call of the test's handler may write a row and publish an event. Codes such as T-1 are
+//! rules in `docs/how-it-works/rules.md`.
 
 use jiff::Timestamp;
 use std::collections::HashMap;

@@ -2,9 +2,8 @@
 //! work may be repeated only in the cases that `docs/how-it-works/delivery.md` lists.
 //!
 //! To deduplicate, a host leases a message's key in its store, calls the handler, and then writes a
-//! "mark" that records the key as handled. If the host commits the handler's transactions, the mark
-//! is in the handler's database instead. Codes such as C-9 are rules in
-//! `docs/how-it-works/rules.md`.
+//! mark. If the host commits the handler's transactions, the mark is in the handler's database
+//! instead. Codes such as C-9 are rules in `docs/how-it-works/rules.md`.
 
 use jiff::Timestamp;
 

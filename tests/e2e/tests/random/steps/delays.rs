@@ -1,5 +1,4 @@
-//! Steps of the random test in which messages of the main subscription (orders) ask for a long
-//! delay.
+//! Steps of the random test in which orders ask for a long delay.
 
 use jiff::Timestamp;
 use rand::rngs::StdRng;

@@ -1,5 +1,5 @@
 //! Steps of the random test that cause faults of machines, databases and brokers. Each fault has
-//! ended when its function returns. "Orders" are the messages of the main subscription.
+//! ended when its function returns.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! A step of the random test: most messages of the main subscription (orders) fail for a while, and
-//! then most succeed again. The health that each host reports must follow.
+//! A step of the random test: most orders fail for a while, and then most succeed again. The health
+//! that each host reports must follow.
 
 use std::thread::sleep;
 use std::time::Duration;

@@ -1,6 +1,5 @@
 //! Steps of the random test in which the operator changes the configuration, secrets and state of
-//! running hosts. "Orders" are the messages of the main subscription, and the "neighbour" is a
-//! second tenant that must not be affected.
+//! running hosts.
 
 use std::thread::sleep;
 

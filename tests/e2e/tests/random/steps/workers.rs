@@ -1,5 +1,5 @@
-//! Steps of the random test that kill, freeze or reset the workers (the processes that run
-//! handlers) of the tenant `acme`. The other tenant must not be affected.
+//! Steps of the random test that kill, freeze or reset the workers of the tenant `acme`. The other
+//! tenant must not be affected.
 
 use pumphouse_e2e::Signal;
 use rand::RngExt;
