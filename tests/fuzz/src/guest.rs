@@ -1,5 +1,5 @@
-//! The fuzz target for a handler's answer. A hostile handler (the *guest*) returns arbitrary bytes
-//! at an arbitrary address, and the host must survive that.
+//! The fuzz target for a handler's answer. A hostile guest returns arbitrary bytes at an arbitrary
+//! address, and the host must survive that.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};

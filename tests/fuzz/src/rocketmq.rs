@@ -10,9 +10,9 @@ use crate::rejected::{dead_letter, plain_message};
 /// Maximum size of a decompressed body, in bytes.
 const MAX_BODY_BYTES: usize = 64 << 20;
 
-/// Decodes the broker's answer to a *pop*, which is RocketMQ's request to receive messages. The
-/// input contains flags, the answer's three lists of positions and counts, the time of the pop, and
-/// the encoded messages. Those last bytes are also tried as a receipt and as a compressed body.
+/// Decodes the broker's answer to a pop. The input contains flags, the answer's three lists of
+/// positions and counts, the time of the pop, and the encoded messages. Those last bytes are also
+/// tried as a receipt and as a compressed body.
 ///
 /// # Panics
 /// If a delivery's receipt can't be parsed, or a decompressed body is too large.

@@ -1,5 +1,5 @@
-//! The fuzz target for the events that a *worker*, the process that runs a tenant's handlers, sends
-//! to its host. A worker may be compromised, so the host must check every value.
+//! The fuzz target for the events that a worker sends to its host. A worker may be compromised, so
+//! the host must check every value.
 
 use std::time::Duration;
 
