@@ -1,6 +1,5 @@
-//! Tests a hostile handler (a *guest*) that may publish messages, and may have a database. That
-//! database is on the same PostgreSQL server as the host's own store, which the guest must not
-//! reach.
+//! Tests a hostile guest that may publish messages, and may have a database. That database is on
+//! the same PostgreSQL server as the host's own store, which the guest must not reach.
 
 use std::sync::Arc;
 

@@ -1,5 +1,4 @@
-//! The parts that all *trials* (the tests of single attacks) share: one sandbox, as in a real host,
-//! and the *neighbour*, an honest handler of another tenant that must keep working.
+//! The parts that all trials share: one sandbox, as in a real host, and the neighbour.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

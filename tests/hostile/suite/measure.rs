@@ -1,10 +1,10 @@
 //! Measures the cost of a hostile guest: the time until the host stops it, and its effect on a
 //! neighbour.
 //!
-//! The *neighbour*, an honest handler, makes short calls one after another, while another tenant
-//! keeps the sandbox busy. That tenant alternates between the hostile handler and an honest one.
-//! Any busy tenant slows its neighbours down, so a fair comparison needs equal loads: the honest
-//! handler is tuned to use as much processor time as the hostile one uses when it runs alone.
+//! The neighbour makes short calls one after another, while another tenant keeps the sandbox busy.
+//! That tenant alternates between the hostile handler and an honest one. Any busy tenant slows its
+//! neighbours down, so a fair comparison needs equal loads: the honest handler is tuned to use as
+//! much processor time as the hostile one uses when it runs alone.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -1,5 +1,4 @@
-//! Checks that a hostile handler (the *guest*) doesn't starve the *neighbour*, an honest handler of
-//! another tenant.
+//! Checks that a hostile guest doesn't starve the neighbour.
 //!
 //! No check compares times, because a busy machine would fail it. Instead, the guest attacks
 //! without a deadline until the neighbour has handled its messages. If the neighbour had to wait

@@ -1,5 +1,4 @@
-//! Describes one attack, which is a row of the table in `docs/results/hostile.md`: the hostile
-//! handler (the *guest*), its limits and grants, and the expected result.
+//! Describes one attack: the guest, its limits and grants, and the expected result.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -64,8 +63,7 @@ pub(crate) enum Expected {
 #[derive(Clone, Copy)]
 pub(crate) enum Answer {
     Ack,
-    /// The guest acknowledges. Its *last call*, which an instance gets without a message before the
-    /// host ends it, fails with an error that contains this text.
+    /// The guest acknowledges. Its last call fails with an error that contains this text.
     AckAndFailedLastCall(&'static str),
     /// The guest rejects the message, with a description that passes this check.
     Rejects(fn(&str) -> bool),

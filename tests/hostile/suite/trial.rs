@@ -1,5 +1,4 @@
-//! Runs one *trial*: the test of one attack, which a `Row` describes. The *guest* is the hostile
-//! handler, and the *neighbour* is an honest handler of another tenant.
+//! Runs the trial of one attack, which a `Row` describes.
 //!
 //! A call is *starved* if it fails because the host ran short of processors, memory or connections.
 //! That can happen on a busy machine, so the checks tolerate it.

@@ -1,5 +1,4 @@
-//! Attacks by hostile handlers (guests) that end without an answer, or with an oversized or invalid
-//! one.
+//! Attacks by guests that end without an answer, or with an oversized or invalid one.
 
 use anyhow::Result;
 use pumphouse_contract::FaultKind;

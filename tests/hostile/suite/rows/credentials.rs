@@ -1,5 +1,5 @@
-//! Attacks by hostile handlers (guests) that try to use another tenant's AWS role or Google service
-//! account, or that leak their own credentials into logs and errors.
+//! Attacks by guests that try to use another tenant's AWS role or Google service account, or that
+//! leak their own credentials into logs and errors.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};

@@ -1,5 +1,5 @@
-//! Attacks by hostile handlers (guests) that abuse `grants.publish` and `grants.database`. The
-//! names of the rows that need PostgreSQL start with `sql`.
+//! Attacks by guests that abuse `grants.publish` and `grants.database`. The names of the rows that
+//! need PostgreSQL start with `sql`.
 
 use pumphouse_contract::ports::TransactionMode;
 use serde_json::{Value, json};
@@ -104,10 +104,9 @@ fn roles() -> Vec<Row> {
 }
 
 fn transactions() -> Vec<Row> {
-    // A *mark* records that a message was handled, together with the messages that its call has
-    // published. The host sends those again if the message returns. This statement forges a mark
-    // for the next step's message (key `1.0`). The bytes are the format's version, a destination
-    // that isn't granted, and five empty fields.
+    // A message's mark keeps the messages that its call has published. The host sends those again
+    // if the message returns. This statement forges a mark for the next step's message (key `1.0`).
+    // The bytes are the format's version, a destination that isn't granted, and five empty fields.
     let forge = format!(
         "INSERT INTO pumphouse_marks (scope, key, expires_at, messages)
          VALUES ('{SCOPE}', '1.0', 'infinity',

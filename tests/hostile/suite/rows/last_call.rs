@@ -1,6 +1,4 @@
-//! Attacks by hostile handlers (guests) that acknowledge their message, and then misbehave in their
-//! *last call*. An instance gets that call, without a message, before the host ends it, so that it
-//! can finish background work.
+//! Attacks by guests that acknowledge their message, and then misbehave in their last call.
 
 use anyhow::Result;
 

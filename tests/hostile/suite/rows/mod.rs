@@ -1,5 +1,4 @@
-//! All attacks, in one module for each kind. Each attack is a row of the table in
-//! `docs/results/hostile.md`, and its hostile handler is called a *guest*.
+//! All attacks, in one module for each kind.
 
 mod answers;
 mod batches;

@@ -1,4 +1,4 @@
-//! Attacks by hostile handlers (guests) that abuse their permission to make HTTP requests.
+//! Attacks by guests that abuse their permission to make HTTP requests.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! Attacks by hostile handlers (guests) that use as much as they can get: time, memory, handles,
-//! stack and log.
+//! Attacks by guests that use as much as they can get: time, memory, handles, stack and log.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Attacks by hostile handlers (guests) that abuse their permission to open TCP connections.
+//! Attacks by guests that abuse their permission to open TCP connections.
 
 use std::time::Duration;
 
