@@ -1,5 +1,5 @@
-//! Helpers for tests: waits with a time limit, and sample messages. A *copy* here is a dead letter,
-//! which the host publishes as a copy of the rejected message.
+//! Helpers for tests: waits with a time limit, and sample messages. `copy.rs` in `host/contract`
+//! explains the word "copy" in their names.
 //!
 //! ```
 //! use pumphouse_test_support::{numbered_headers, sample_copy};
