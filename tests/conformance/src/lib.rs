@@ -31,7 +31,7 @@
 //! A trial runs once more if its broker stalled and its only failure is a delivery count that is
 //! too high. The run then ends with a line that starts with `retried: `.
 //!
-//! The cases also use words that other crates explain: copy, original and budget (`copy.rs` and
+//! The cases also use words that other crates explain: copy, original and budget (`lib.rs` and
 //! `Budget` in `host/contract`), native (`NativePolicy` in `host/brokers/common`), and entry
 //! (`host/dead-letters`).
 

@@ -1,4 +1,4 @@
-//! Helpers for tests: waits with a time limit, and sample messages. `copy.rs` in `host/contract`
+//! Helpers for tests: waits with a time limit, and sample messages. The `lib.rs` of `host/contract`
 //! explains the word "copy" in their names.
 //!
 //! ```

@@ -74,7 +74,7 @@
 //!   their connections.
 //! - [`environment`] reads standard variables, and notices rotated credentials.
 //!
-//! `copy.rs` in `host/contract` explains the words for dead letters, such as copy and original.
+//! The `lib.rs` of `host/contract` explains the words for dead letters, such as copy and original.
 //! [`NativePolicy`] says what a native policy is.
 //!
 //! Imports point one way: from `broker` to `connection`, to `config`, to `settings` and `error`.
