@@ -1,8 +1,6 @@
 //! Batches: calls that have several messages (B-1 to B-8).
 //!
 //! To the sandbox, a message that runs alone is a batch of one.
-//!
-//! Codes such as B-1 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 

@@ -1,6 +1,4 @@
 //! What a source can do.
-//!
-//! Codes such as C-3 refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 

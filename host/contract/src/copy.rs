@@ -2,8 +2,6 @@
 //!
 //! When a message is rejected, the host publishes a copy of it with [`RejectionMetadata`], and then
 //! removes the original.
-//!
-//! Codes such as C-7 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;

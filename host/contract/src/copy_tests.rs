@@ -1,6 +1,4 @@
 //! Tests of `copy.rs`.
-//!
-//! Codes such as C-7 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use super::*;
 use crate::HeaderValue;

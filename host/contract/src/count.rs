@@ -1,6 +1,4 @@
 //! Delivery counts. The broker counts, the host only reads the number (C-1 to C-6).
-//!
-//! Codes such as C-1 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use serde::{Deserialize, Serialize};
 

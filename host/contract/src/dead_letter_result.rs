@@ -2,8 +2,6 @@
 //!
 //! A job redrives or discards the dead letters that a user has selected. A redrive calls the
 //! handler, or publishes to the source. A discard deletes the dead letter.
-//!
-//! Codes such as D-7 refer to `docs/how-it-works/rules.md`.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

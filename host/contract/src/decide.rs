@@ -1,8 +1,6 @@
 //! Decides what happens to a delivery: [`admit`] before the handler's call, [`decide`] after it.
 //!
 //! Both are pure functions. Callers pass the message's age and a random number.
-//!
-//! Codes such as C-17 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use std::fmt;
 use std::time::Duration;

@@ -2,8 +2,6 @@
 //! message is received.
 //!
 //! All rules run, also if an earlier one found something. Only errors prevent a start.
-//!
-//! Codes such as C-20 refer to `docs/how-it-works/rules.md`.
 
 use std::collections::HashMap;
 use std::fmt;

@@ -1,7 +1,5 @@
 //! Tests of `findings.rs`, which warns about risky settings of subscriptions. The *native limit* is
 //! the broker's own limit on deliveries.
-//!
-//! A test whose name starts with `f_6` checks rule F-6 of `docs/how-it-works/rules.md`.
 
 use super::*;
 

@@ -1,6 +1,4 @@
 //! Messages and their deliveries.
-//!
-//! Codes such as C-6 refer to `docs/how-it-works/rules.md`.
 
 use std::borrow::Cow;
 use std::sync::Arc;

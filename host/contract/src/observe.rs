@@ -1,6 +1,4 @@
 //! The events that become metrics. They come from a pump.
-//!
-//! Codes such as T-3 refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 

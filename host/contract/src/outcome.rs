@@ -1,6 +1,4 @@
 //! The result of a handler's call: an outcome if it answered, a fault if it didn't.
-//!
-//! Codes such as C-10 refer to `docs/how-it-works/rules.md`.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,6 +1,4 @@
 //! The settings for retries and rejections.
-//!
-//! Codes such as C-5 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use std::fmt;
 use std::time::Duration;

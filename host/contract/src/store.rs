@@ -4,8 +4,6 @@
 //!
 //! The crate `pumphouse-store` has the other parts. All times come from the store's clock, never
 //! from a host's.
-//!
-//! Codes such as S-5 refer to `docs/how-it-works/rules.md`.
 
 use std::fmt;
 use std::sync::Arc;

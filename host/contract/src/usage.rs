@@ -1,6 +1,4 @@
 //! The resources that tenants and their handlers have used.
-//!
-//! Codes such as C-18 refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 

@@ -1,8 +1,6 @@
 //! Hands one dead letter back to the subscription that rejected it. It either calls the handler
 //! (`--via handler`), or publishes the message to the subscription's source (`--via source`).
 //!
-//! Codes such as D-1 refer to `docs/how-it-works/rules.md`.
-//!
 //! Each error here tells the operator why the dead letter stays in its destination.
 
 use std::collections::HashMap;

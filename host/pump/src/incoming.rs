@@ -1,6 +1,4 @@
 //! A message on its way to the handlers, with the facts that decisions need: its count and its age.
-//!
-//! Codes such as C-7 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,8 +3,6 @@
 //! Start at [`run`]. What happens to a single message is in `process/mod.rs`.
 //!
 //! The broker counts a released delivery towards `max_deliveries`, even if no handler saw it.
-//!
-//! Codes such as C-18 refer to `docs/how-it-works/rules.md`.
 
 use std::pin::pin;
 use std::sync::Arc;

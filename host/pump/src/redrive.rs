@@ -4,8 +4,6 @@
 //! if the redrive succeeds (D-1).
 //!
 //! If a message has several bindings, the store remembers which of them are done.
-//!
-//! Codes such as D-1 refer to `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,6 +1,4 @@
 //! Chooses the bindings that get a message, by their `when` conditions (C-20).
-//!
-//! Codes such as C-20 refer to `docs/how-it-works/rules.md`.
 
 use pumphouse_contract::routing::MessageFields;
 

@@ -1,6 +1,4 @@
 //! The settings and parts from which a pump is started.
-//!
-//! Codes such as C-7 refer to `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

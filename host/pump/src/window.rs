@@ -1,8 +1,6 @@
 //! Remembers in the host's store when a message's `retry.window` started, if its broker doesn't
 //! report the time of the first delivery (S-3). That time can't be derived from the delivery count,
 //! because handlers choose their own delays.
-//!
-//! Codes such as S-3 refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 

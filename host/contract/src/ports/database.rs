@@ -5,8 +5,6 @@
 //!
 //! With `deduplicate`, a transaction also inserts a [`Mark`], which stores the messages that the
 //! call publishes. This database is separate from the store.
-//!
-//! Codes such as T-1 refer to `docs/how-it-works/rules.md`.
 
 use std::fmt;
 use std::sync::Arc;

@@ -3,8 +3,6 @@
 //!
 //! A `Handler` returns its current `Version`. A version waits for a free instance, and returns a
 //! `Call`, which runs one `Batch` of messages.
-//!
-//! Codes such as C-18 refer to `docs/how-it-works/rules.md`.
 
 use std::fmt;
 use std::iter::once;

@@ -1,7 +1,5 @@
 //! The trait that each broker implements to publish messages: dead letters, and those that handlers
 //! send.
-//!
-//! Codes such as S-7 refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 

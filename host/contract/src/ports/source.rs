@@ -1,6 +1,4 @@
 //! The trait that each broker implements to deliver messages. Its user is a pump.
-//!
-//! Codes such as C-11 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,8 +3,6 @@
 //! A binding's [`MessageCondition`] says which messages it gets. If several bindings get a message,
 //! each has a [`BindingState`], and [`combine`] turns their states into one action for the broker:
 //! remove the message, or release it.
-//!
-//! Codes such as C-20 refer to `docs/how-it-works/rules.md`.
 
 mod condition;
 

@@ -1,6 +1,4 @@
 //! Rules for all decisions, tested with random results, deliveries and policies.
-//!
-//! Codes such as C-13 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 

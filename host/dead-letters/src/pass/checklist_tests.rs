@@ -6,8 +6,6 @@
 //! gives the state in the index:
 //! - `!` is resolved, so the dead letter is a leftover.
 //! - `?` is missing.
-//!
-//! A prefix such as `d_1` in a test's name is a rule in `docs/how-it-works/rules.md`.
 
 use pumphouse_contract::DeadLetterResult::{
     Duplicate, Failed, Handled, NotFound, NotRemoved, Planned, Unknown,

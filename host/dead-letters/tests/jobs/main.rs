@@ -1,8 +1,7 @@
 //! Tests whole dead-letter jobs on the embedded broker. The conformance suite runs more on every
 //! broker.
 //!
-//! The destination is the queue `dead`. A prefix such as `d_1` in a test's name is a rule in
-//! `docs/how-it-works/rules.md`.
+//! The destination is the queue `dead`.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test")]
 
 mod depth;

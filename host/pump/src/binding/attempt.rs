@@ -4,8 +4,6 @@
 //! cases, for example if the host has aborted the call, or a conflict has ended its transaction.
 //!
 //! A message's mark is kept in the handler's database if there is one, and otherwise in the store.
-//!
-//! Codes such as B-3 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 

@@ -5,8 +5,6 @@
 //! Meanwhile, the task watches the members' leases. Afterwards, each message continues in its own
 //! task, which publishes the handler's messages and decides. If the call has failed, each message
 //! tries again alone.
-//!
-//! Codes such as B-1 refer to `docs/how-it-works/rules.md`.
 
 use std::pin::pin;
 use std::sync::Arc;

@@ -6,8 +6,6 @@
 //! ends up in [`Caller::execute`], where a message that runs alone is a batch of one.
 //!
 //! A wait fails with `Recalled` if a pause, a shutdown or a lost lease cancels it.
-//!
-//! Codes such as B-7 refer to `docs/how-it-works/rules.md`.
 
 use std::pin::pin;
 use std::sync::Arc;

@@ -1,7 +1,5 @@
 //! The ways in which a handler's call can end. They determine what happens to the message, and how
 //! a canary is scored.
-//!
-//! Codes such as B-3 refer to `docs/how-it-works/rules.md`.
 
 use pumphouse_contract::ports::{Interruption, StoredMark};
 use pumphouse_contract::{Reason, RejectionCause, TextError};

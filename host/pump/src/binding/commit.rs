@@ -6,8 +6,6 @@
 //! delivery can publish them after a crash. Otherwise, the mark is in the store.
 //!
 //! A wait fails with `Recalled` if a shutdown or a lost lease cancels it.
-//!
-//! Codes such as T-8 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -4,8 +4,6 @@
 //! the host may have died during that call, so the message is suspect. Before each call of a
 //! suspect, the guard increases a counter in the store, and afterwards resets it. So the counter
 //! says how many calls never ended. After three such calls, the message is rejected.
-//!
-//! Codes such as C-17 refer to `docs/how-it-works/rules.md`.
 
 use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind};
 use pumphouse_contract::{Admission, admit};

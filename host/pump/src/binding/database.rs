@@ -2,8 +2,6 @@
 //! unavailable, the subscription receives nothing (T-4).
 //!
 //! With `deduplicate`, each transaction inserts a mark under the message's deduplication key.
-//!
-//! Codes such as T-4 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;

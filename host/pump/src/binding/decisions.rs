@@ -1,6 +1,4 @@
 //! Decides what happens to a message after each way in which a call can end.
-//!
-//! Codes such as T-6 refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 

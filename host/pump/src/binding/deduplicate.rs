@@ -2,8 +2,6 @@
 //!
 //! A key's mark is in the handler's database if there is one, and otherwise in the store. A
 //! redriven dead letter arrives under a new id.
-//!
-//! Codes such as S-5 refer to `docs/how-it-works/rules.md`.
 
 use std::borrow::Cow;
 

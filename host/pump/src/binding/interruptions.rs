@@ -1,8 +1,6 @@
 //! Decides whether an interrupted transaction is repeated, or counts as a failed call (T-3, T-4).
 //!
 //! `Interruption` in `pumphouse-contract` lists the causes.
-//!
-//! Codes such as T-3 refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 

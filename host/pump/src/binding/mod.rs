@@ -11,8 +11,6 @@
 //! list.
 //!
 //! Rare paths are boxed so they don't enlarge every message's future.
-//!
-//! Codes such as S-5 refer to `docs/how-it-works/rules.md`.
 
 mod attempt;
 mod batch;

@@ -3,8 +3,6 @@
 //! While a destination is unavailable, the subscription receives nothing (P-7). The exception is a
 //! *new* destination: one that has never worked, and that only a canary uses. A mistake in a canary
 //! must not stop the active version.
-//!
-//! Codes such as P-7 refer to `docs/how-it-works/rules.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -4,8 +4,6 @@
 //! A program may commit a claim, and charge a customer only if that claim was new. If the call then
 //! fails, a retry finds no claim, and charges again. Keeping the commit instead would make other
 //! programs repeat their SQL. So the operator must choose.
-//!
-//! Codes such as T-9 refer to `docs/how-it-works/rules.md`.
 
 use pumphouse_contract::ports::Interruption;
 use pumphouse_contract::{BatchReport, Fault, FaultKind, Outcome};

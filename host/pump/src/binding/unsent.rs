@@ -1,8 +1,6 @@
 //! Keeps the outgoing messages of a committed transaction in the store, if their destination
 //! doesn't take them. The incoming message's redrive or redelivery then publishes only those, and
 //! doesn't call the handler (T-6, T-7).
-//!
-//! Codes such as T-6 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -4,8 +4,6 @@
 //! This module tries each step once. The module `binding` adds deduplication and retries.
 //! `pumphouse test` and `pumphouse invoke` use this module directly, so that they treat a handler
 //! as a host does.
-//!
-//! Codes such as P-1 refer to `docs/how-it-works/rules.md`.
 
 pub(crate) mod pending;
 pub(crate) mod transaction;

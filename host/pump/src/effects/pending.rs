@@ -1,6 +1,4 @@
 //! Publishes the messages of one call, and remembers which of them are confirmed.
-//!
-//! Codes such as P-4 refer to `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

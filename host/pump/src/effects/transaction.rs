@@ -1,6 +1,4 @@
 //! Commits or rolls back the transaction of a call.
-//!
-//! Codes such as B-4 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;

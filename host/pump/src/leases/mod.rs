@@ -6,8 +6,6 @@
 //! lease's reserve leaves time for that.
 //!
 //! `keeper.rs` extends the leases, and `settler.rs` sends settlements in batches.
-//!
-//! Codes such as S-6 refer to `docs/how-it-works/rules.md`.
 
 mod keeper;
 mod settler;

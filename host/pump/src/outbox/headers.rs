@@ -1,6 +1,4 @@
 //! The headers that the host removes from a handler's messages, and those that it adds.
-//!
-//! Codes such as P-6 refer to `docs/how-it-works/rules.md`.
 
 use std::borrow::Cow;
 

@@ -3,8 +3,6 @@
 //! The host sends them only if the handler acknowledges. Each gets an *identity*, which stays the
 //! same if the call is repeated. That is its `idempotency-key` header, unless the handler has set
 //! one. With `deduplicate` and a database, the messages are also saved in the mark.
-//!
-//! Codes such as T-5 refer to `docs/how-it-works/rules.md`.
 
 mod headers;
 mod message;

@@ -4,8 +4,6 @@
 //! the settlement, and is delivered again when its lease ends.
 //!
 //! Rare paths are boxed so they don't enlarge every message's future.
-//!
-//! Codes such as C-6 refer to `docs/how-it-works/rules.md`.
 
 mod reject;
 pub(crate) mod schedule;

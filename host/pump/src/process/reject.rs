@@ -1,8 +1,6 @@
 //! Publishes a copy of a rejected message, its dead letter. The original is removed only after the
 //! copy is confirmed (C-9 to C-13). If the host dies between these two steps, the message is
 //! delivered again, and may get a second copy.
-//!
-//! Codes such as C-9 refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 

@@ -2,8 +2,6 @@
 //! others are due. The store remembers it between deliveries (C-20).
 //!
 //! A wait fails with `Recalled` if a shutdown or a lost lease cancels it.
-//!
-//! Codes such as C-20 refer to `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeMap;
 use std::pin::pin;

@@ -3,8 +3,6 @@
 //!
 //! A receive needs one slot for each message. It lingers for more free slots, so that one request
 //! fetches more messages.
-//!
-//! Codes such as C-18 refer to `docs/how-it-works/rules.md`.
 
 use std::num::NonZeroUsize;
 use std::pin::pin;

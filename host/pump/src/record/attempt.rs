@@ -1,6 +1,4 @@
 //! The record of one attempt. The logs, metrics and traces about the attempt are made from it.
-//!
-//! Codes such as T-6 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,4 @@
 //! Records the events of a delivery that concern no single handler: its arrival and its settlement.
-//!
-//! Codes such as C-8 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -2,8 +2,6 @@
 //!
 //! The fake source delivers a message with the id `copy from NAME` as a dead letter of the source
 //! `NAME`. Its own name is `queue`.
-//!
-//! A test whose name starts with `c_7` checks rule C-7 of `docs/how-it-works/rules.md`.
 
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;

@@ -1,7 +1,5 @@
 //! Batches: when their calls start, and what faults, stops and canaries do to them. Runs on paused
 //! time. The conformance suite tests their outcomes on each broker.
-//!
-//! A test whose name starts with `b_1` checks rule B-1 of `docs/how-it-works/rules.md`.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};

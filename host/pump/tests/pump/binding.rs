@@ -1,6 +1,4 @@
 //! Tests redrives, and which version of a handler gets a message. Runs on paused time.
-//!
-//! A test whose name starts with `d_4` checks rule D-4 of `docs/how-it-works/rules.md`.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};

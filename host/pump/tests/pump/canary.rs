@@ -1,7 +1,5 @@
 //! Tests a handler with a canary. If the canary doesn't acknowledge a message, the active
 //! ("current") version gets it in a *second call*. Runs on paused time.
-//!
-//! A test whose name starts with `t_8` checks rule T-8 of `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;

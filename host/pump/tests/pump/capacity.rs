@@ -1,8 +1,6 @@
 //! A subscription receives only what its handler, its tenant and the rate limit allow (C-18).
 //!
 //! "Room" is explained at `wait_for_room` in `src/receive/capacity.rs`.
-//!
-//! Codes such as C-18 (`c_18` in a test's name) refer to `docs/how-it-works/rules.md`.
 
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -2,8 +2,6 @@
 //! publishes fail at random, hosts are killed at random times, and then all messages are redriven.
 //!
 //! The call for each transfer writes one row and publishes three messages (see `common/ledger.rs`).
-//!
-//! Codes such as P-7 refer to `docs/how-it-works/rules.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -4,8 +4,6 @@
 //! The handler is the `Ledger` of `common/ledger.rs`: each call writes one row and publishes three
 //! messages. A message's `idempotency-key` header shows its identity. The incoming message's mark
 //! stores the messages of its call.
-//!
-//! A test whose name starts with `p_4` checks rule P-4 of `docs/how-it-works/rules.md`.
 
 mod headers;
 mod interruptions;

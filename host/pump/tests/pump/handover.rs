@@ -1,7 +1,5 @@
 //! Tests the replacement of a pump, as after a reload. The old pump finishes its calls while the
 //! new one starts. Runs on paused time.
-//!
-//! A test whose name starts with `c_18` checks rule C-18 of `docs/how-it-works/rules.md`.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

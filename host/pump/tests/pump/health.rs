@@ -1,6 +1,4 @@
 //! A subscription is unhealthy while its messages fail or wait, and only then. Runs on paused time.
-//!
-//! A test whose name starts with `c_8` checks rule C-8 of `docs/how-it-works/rules.md`.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};

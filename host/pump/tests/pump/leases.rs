@@ -2,8 +2,6 @@
 //!
 //! Each lease here has a reserve of 5 s. `m#1` is the fake source's receipt for the first delivery
 //! of `m`.
-//!
-//! A test whose name starts with `s_6` checks rule S-6 of `docs/how-it-works/rules.md`.
 
 use std::future::pending;
 use std::sync::Arc;

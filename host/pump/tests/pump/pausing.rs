@@ -1,8 +1,6 @@
 //! Tests what a pause or a shutdown does to messages that arrive afterwards, through a receive (a
 //! long poll) that is still open. They are released to their source, which counts that as a
 //! delivery. Runs on paused time.
-//!
-//! A test whose name starts with `c_18` checks rule C-18 of `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 

@@ -1,7 +1,5 @@
 //! Tests the basics of the pump: order, retries, rejections and shutdown. Runs with fakes, on
 //! paused time.
-//!
-//! Codes such as C-5 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 

@@ -3,8 +3,6 @@
 //! All handlers share a message's delivery count. Between deliveries, the store remembers which
 //! handlers are done, and when the others are due. The fake source gives a message such as
 //! `slow no. 1` the header `type` with the value `slow`.
-//!
-//! Codes such as C-20 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -2,8 +2,6 @@
 //!
 //! Deduplication locks a message's key during its call, and then writes a mark. The fake store
 //! calls its locks `leases`. The crash guard counts the unfinished calls of suspect messages.
-//!
-//! Codes such as S-5 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -1,6 +1,4 @@
 //! Tests how dead letters are grouped by their cause, filtered, and turned into redriven messages.
-//!
-//! A prefix such as `d_2` in a test's name is a rule in `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeSet;
 

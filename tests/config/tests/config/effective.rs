@@ -1,5 +1,4 @@
-//! Tests the effective settings of subscriptions, as `pumphouse check` shows them. A prefix such as
-//! `s_1_` names a rule in `docs/how-it-works/rules.md`.
+//! Tests the effective settings of subscriptions, as `pumphouse check` shows them.
 
 use crate::common::{parse_valid, with_pubsub, with_rocketmq, with_sqs, with_subscription};
 

@@ -1,5 +1,5 @@
 //! Tests how the configuration reads and checks `grants.publish`, `grants.database` and
-//! `grants.tcp`. A prefix such as `t_8_` names a rule in `docs/how-it-works/rules.md`.
+//! `grants.tcp`.
 
 use std::fs;
 

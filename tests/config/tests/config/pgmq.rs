@@ -1,5 +1,4 @@
-//! Tests the configuration of queues in PostgreSQL. A prefix such as `s_1_` names a rule in
-//! `docs/how-it-works/rules.md`.
+//! Tests the configuration of queues in PostgreSQL.
 
 use pumphouse_config::Code;
 

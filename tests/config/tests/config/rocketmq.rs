@@ -1,5 +1,4 @@
-//! Tests the errors and leases of a RocketMQ configuration. A prefix such as `c_15_` names a rule
-//! in `docs/how-it-works/rules.md`.
+//! Tests the errors and leases of a RocketMQ configuration.
 
 use pumphouse_config::Code;
 

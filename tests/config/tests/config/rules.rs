@@ -1,5 +1,4 @@
-//! Tests the rules for a whole configuration: guarantees, delays, leases and warnings. Codes such
-//! as S-1, and prefixes such as `s_1_`, name rules in `docs/how-it-works/rules.md`.
+//! Tests the rules for a whole configuration: guarantees, delays, leases and warnings.
 //!
 //! These tests are here rather than in `host/config` because they need several brokers, or a cloud
 //! broker.

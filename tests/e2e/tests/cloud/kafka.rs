@@ -1,7 +1,4 @@
 //! Runs the host with Kafka. The test sends and reads with Java's clients.
-//!
-//! A prefix such as `d_1_` in a test's name is the number of a rule in
-//! `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;

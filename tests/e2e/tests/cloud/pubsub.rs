@@ -1,7 +1,4 @@
 //! Runs the host with the Pub/Sub emulator.
-//!
-//! A prefix such as `f_3_` in a test's name is the number of a rule in
-//! `docs/how-it-works/rules.md`.
 
 use std::sync::LazyLock;
 use std::thread::sleep;

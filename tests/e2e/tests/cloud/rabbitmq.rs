@@ -1,7 +1,4 @@
 //! Runs the host with RabbitMQ. The test sends and reads with pika, a client for Python.
-//!
-//! A prefix such as `c_17_` in a test's name is the number of a rule in
-//! `docs/how-it-works/rules.md`.
 
 use std::sync::LazyLock;
 

@@ -1,7 +1,6 @@
 //! Runs the host with a local emulator of SQS.
 //!
-//! A prefix such as `d_3_` in a test's name is the number of a rule in
-//! `docs/how-it-works/rules.md`. On SQS, the native policy is the queue's redrive policy.
+//! On SQS, the native policy is the queue's redrive policy.
 
 use std::sync::LazyLock;
 

@@ -1,7 +1,7 @@
 //! Tests the index in which the stores keep track of dead letters.
 //!
 //! A host records an entry when it rejects a message, and a redrive job adds the entries that it
-//! reads from a destination. A prefix such as `t_7_` names a rule in `docs/how-it-works/rules.md`.
+//! reads from a destination.
 
 use futures_util::future::{join, join_all};
 use pumphouse_contract::copy::names::{HISTORY, RESERVED};

@@ -1,7 +1,5 @@
 //! Tests the keys in the stores. A host locks a message's key while it handles the message. It then
 //! commits a mark (S-5), or the number of unfinished calls (C-17).
-//!
-//! A prefix such as `s_5_` names a rule in `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 

@@ -1,6 +1,4 @@
 //! Tests of this broker's keys in the configuration. They need no server.
-//!
-//! A prefix such as `f_3` in a test's name refers to a rule in `docs/how-it-works/rules.md`.
 #![allow(
     clippy::expect_used,
     clippy::panic,

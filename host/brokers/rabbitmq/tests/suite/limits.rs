@@ -1,8 +1,6 @@
 //! Tests that a quorum queue's delivery limit never drops a message. The host refuses a
 //! subscription whose retries could reach the limit, and republishes a message that gets close to
 //! it.
-//!
-//! A prefix such as `c_14` in a test's name refers to a rule in `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 

@@ -1,6 +1,5 @@
 //! Exchanges messages with pika, a Python client of AMQP 0-9-1, to test that properties and headers
-//! survive the conversion to and from AMQP 1.0. The prefix `c_11` in a test's name refers to a rule
-//! in `docs/how-it-works/rules.md`.
+//! survive the conversion to and from AMQP 1.0.
 
 use std::time::Duration;
 

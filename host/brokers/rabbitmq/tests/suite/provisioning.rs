@@ -1,5 +1,4 @@
-//! Tests how the host creates and checks queues, exchanges and bindings. A prefix such as `c_13` in
-//! a test's name refers to a rule in `docs/how-it-works/rules.md`.
+//! Tests how the host creates and checks queues, exchanges and bindings.
 
 use pumphouse_contract::ports::PublishError;
 use pumphouse_test_support::{body, outgoing};

@@ -1,6 +1,4 @@
 //! Tests receiving: credit, delays, large messages, and messages without ids.
-//!
-//! A prefix such as `c_18` in a test's name refers to a rule in `docs/how-it-works/rules.md`.
 
 use std::time::{Duration, Instant};
 

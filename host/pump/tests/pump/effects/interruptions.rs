@@ -3,8 +3,6 @@
 //!
 //! `strict` sets up a subscription that rejects a message after one failure. Its second argument
 //! says how the handler's first calls end. Each committed call adds an entry to `rows`.
-//!
-//! A test whose name starts with `t_1` checks rule T-1 of `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;

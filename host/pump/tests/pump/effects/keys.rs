@@ -2,8 +2,6 @@
 //! with the value `k`, which is the deduplication key here.
 //!
 //! Each call publishes three messages, whose `idempotency-key` headers show their identities.
-//!
-//! A test whose name starts with `p_3` checks rule P-3 of `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

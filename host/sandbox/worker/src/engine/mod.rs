@@ -1,6 +1,6 @@
 //! Configures the wasmtime engines. One engine compiles components. Each of the others runs the
 //! components of one `Profile`, and has a pool with a slot for each instance. The settings were
-//! chosen by measuring, and docs/adr/0003 and 0014 say which ones matter.
+//! chosen by measuring, and docs/adr/0014 says which ones matter.
 
 mod features;
 mod ticker;

@@ -1,7 +1,7 @@
 //! Reads and writes the tables of `state.db`, and handles its errors. Everything here blocks.
 //!
 //! A mark lasts until the time `until`. `keys/mod.rs` lists the other data. Requests come from one
-//! thread, in batches. Codes such as S-5 refer to `docs/how-it-works/rules.md`.
+//! thread, in batches.
 
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};

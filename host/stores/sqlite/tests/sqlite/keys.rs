@@ -1,7 +1,5 @@
 //! Tests the parts of the key store that are specific to SQLite. `tests/store` checks the
 //! guarantees of every store.
-//!
-//! Codes such as S-5, also in the tests' names, refer to `docs/how-it-works/rules.md`.
 
 use std::path::Path;
 use std::time::Duration;

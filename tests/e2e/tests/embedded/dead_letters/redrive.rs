@@ -1,8 +1,5 @@
 //! Tests redriving, exporting and discarding dead letters, and pausing subscriptions: through the
 //! commands and the HTTP API, and with signals, crashes and a full disk.
-//!
-//! A prefix such as `d_8_` in a test's name is the number of a rule in
-//! `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeSet;
 use std::fs;

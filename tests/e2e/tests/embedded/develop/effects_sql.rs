@@ -1,8 +1,5 @@
 //! Tests handlers that have a database: with the commands `invoke`, `test` and `dev`, and during
 //! redrives, reloads and a shutdown.
-//!
-//! A prefix such as `t_7_` in a test's name is the number of a rule in
-//! `docs/how-it-works/rules.md`.
 
 use std::{fs, thread};
 

@@ -1,8 +1,5 @@
 //! Checks that the commands are safe to run in a stranger's project, and on messages from a hostile
 //! sender.
-//!
-//! A prefix such as `d_2_` in a test's name is the number of a rule in
-//! `docs/how-it-works/rules.md`.
 
 use std::fs;
 use std::os::unix::fs::symlink;

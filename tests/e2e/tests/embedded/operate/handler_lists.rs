@@ -1,7 +1,4 @@
 //! Changes the `handlers` of a subscription on a running host.
-//!
-//! A prefix such as `c_20_` in a test's name is the number of a rule in
-//! `docs/how-it-works/rules.md`.
 
 use pumphouse_e2e::script::{done, done_after};
 use pumphouse_e2e::{Host, Signal, TIMEOUT, TestEnv, guests};

@@ -1,7 +1,5 @@
 //! Checks the promise about retries: a failing message stops at its limit, and no message is
 //! rejected or loses deliveries for a failure that isn't its own.
-//!
-//! Codes such as C-4 are rules in `docs/how-it-works/rules.md`.
 
 use super::excuses::{Excuse, first_of};
 use super::{CALL_SECONDS, Checker, NOTICE_SECONDS, SETTLE_SECONDS, delays, moment};

@@ -1,7 +1,6 @@
 //! Checks the promise that no message is acknowledged or removed before its work is safe.
 //!
-//! Each call of the test's handler may write a row and publish an event. Codes such as T-1 are
-//! rules in `docs/how-it-works/rules.md`.
+//! Each call of the test's handler may write a row and publish an event.
 
 use jiff::Timestamp;
 use std::collections::HashMap;

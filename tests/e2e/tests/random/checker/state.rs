@@ -3,7 +3,7 @@
 //!
 //! To deduplicate, a host leases a message's key in its store, calls the handler, and then writes a
 //! mark. If the host commits the handler's transactions, the mark is in the handler's database
-//! instead. Codes such as C-9 are rules in `docs/how-it-works/rules.md`.
+//! instead.
 
 use jiff::Timestamp;
 

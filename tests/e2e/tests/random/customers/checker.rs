@@ -1,5 +1,4 @@
-//! Checks the customers' calls, dead letters and usage. It accepts no excuses. Codes such as M-1 are
-//! rules in `docs/how-it-works/rules.md`.
+//! Checks the customers' calls, dead letters and usage. It accepts no excuses.
 
 use std::collections::BTreeMap;
 

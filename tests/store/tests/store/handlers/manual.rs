@@ -1,5 +1,4 @@
-//! Tests `transactions = "manual"`, with which a handler begins and ends its own transactions. The
-//! prefix `t_8_` names that rule in `docs/how-it-works/rules.md` (T-8).
+//! Tests `transactions = "manual"`, with which a handler begins and ends its own transactions.
 
 use std::sync::Arc;
 
