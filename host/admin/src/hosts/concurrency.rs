@@ -42,7 +42,7 @@ fn explain(held_by: HeldBy) -> &'static str {
     match held_by {
         HeldBy::Limit => "it shares a limit of its tenant or handler with other subscriptions",
         HeldBy::Rate => "its calls wait for messages_rate",
-        HeldBy::Processors => "its calls wait for a processor or an instance",
+        HeldBy::Processors => "its calls wait for a processor, an instance or memory",
         HeldBy::SlowerCalls => "more calls at a time make each one slower",
         HeldBy::Trouble(Trouble::Failure) => "its calls or their requests have failed",
         HeldBy::Trouble(Trouble::Throttling) => "a server has asked it to slow down",

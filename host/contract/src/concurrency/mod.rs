@@ -75,7 +75,7 @@ pub enum HeldBy {
     Limit,
     /// Calls wait for `messages_rate`.
     Rate,
-    /// Calls wait for a processor or an instance.
+    /// Calls wait for a processor, an instance, or the memory for one.
     Processors,
     /// Turns have got slower for another reason.
     SlowerCalls,

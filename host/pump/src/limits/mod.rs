@@ -18,7 +18,7 @@ pub(crate) mod shared;
 pub(crate) mod spare;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use futures_util::future::select_all;
@@ -105,6 +105,8 @@ pub(crate) struct Limits {
     pub(crate) memory: Arc<ReceivedMessages>,
     /// How many messages in a row have needed no call, such as unmatched ones and duplicates.
     messages_without_call: AtomicUsize,
+    /// Whether the sandbox had little room before the latest receive.
+    pub(crate) is_room_limited: AtomicBool,
 }
 
 /// The limits of one binding. A message acquires them just before its call.
@@ -228,6 +230,7 @@ impl Limits {
             rate_limiters: subscription.rate_limiters.clone(),
             memory: ReceivedMessages::new(&subscription.message_memory),
             messages_without_call: AtomicUsize::new(0),
+            is_room_limited: AtomicBool::new(false),
         }
     }
 
@@ -253,6 +256,10 @@ impl Limits {
             && self.rate_limiters.iter().any(|limiter| limiter.delays_calls())
         {
             found.held_by = Some(HeldBy::Rate);
+        }
+        // A higher limit wouldn't help.
+        if found.held_by == Some(HeldBy::Limit) && self.is_room_limited.load(Relaxed) {
+            found.held_by = Some(HeldBy::Processors);
         }
         Some(found)
     }

@@ -7,6 +7,7 @@
 use std::num::NonZeroUsize;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -126,7 +127,9 @@ impl Capacity {
     /// limited, this function also returns a lock that keeps other receives from counting on the
     /// same room.
     async fn wait_for_room(&self) -> (usize, Option<OwnedMutexGuard<()>>) {
-        if self.handler_room().await.is_none() || !self.limits().messages_need_calls() {
+        let is_limited = self.handler_room().await.is_some() && self.limits().messages_need_calls();
+        self.limits().is_room_limited.store(is_limited, Relaxed);
+        if !is_limited {
             return (usize::MAX, None);
         }
 

@@ -9,8 +9,10 @@ use pumphouse_contract::Outcome;
 use pumphouse_contract::concurrency::{FoundConcurrency, HeldBy, START, Trouble};
 use pumphouse_contract::settings::Rate;
 use pumphouse_pump::{Pump, RateLimiter, SharedLimit, SpareCalls};
+use tokio::sync::watch;
 use tokio::time::sleep;
 
+use crate::capacity::LimitedHandler;
 use crate::common::{CAPABILITIES, FakeHandler, Setup, always, counting_concurrency, setup, stop};
 
 const CALL: Duration = Duration::from_millis(500);
@@ -128,6 +130,20 @@ async fn c_22_a_rate_limit_is_named_as_the_reason() {
     let mut setup = with_backlog(counting_concurrency(CALL).0, spare(100), 1_000);
     setup.subscription.rate_limiters = vec![Arc::new(RateLimiter::new(Rate::PerSecond(40)))];
     assert_eq!(found_after(&setup.start(), 15).await.held_by, Some(HeldBy::Rate));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shared_limit_is_not_blamed_while_the_sandbox_is_short_of_memory() {
+    let mut setup = with_backlog(counting_concurrency(CALL).0, spare(8), 2_000);
+    let (sandbox, room) = watch::channel(None);
+    setup.binding().handler = Arc::new(LimitedHandler { inner: setup.handler.clone(), room });
+    let pump = setup.start();
+
+    assert_eq!(found_after(&pump, 5).await.held_by, Some(HeldBy::Limit));
+    sandbox.send(Some(1)).unwrap();
+    assert_eq!(found_after(&pump, 1).await.held_by, Some(HeldBy::Processors));
+    sandbox.send(None).unwrap();
+    assert_eq!(found_after(&pump, 5).await.held_by, Some(HeldBy::Limit));
 }
 
 #[tokio::test(start_paused = true)]
