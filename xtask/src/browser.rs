@@ -10,7 +10,10 @@ use crate::builds::Build;
 use crate::cache::{add_to_search_path, cache, search_path};
 use crate::debian::Packages;
 use crate::run::{check, root, run};
-use crate::{guests, languages, tools};
+use crate::{guests, languages};
+
+/// What to do if [`install`] fails.
+pub(crate) const ADVICE: &str = "install Node.js 20 or later with npm, and put `chromium` or `google-chrome` on the search path";
 
 const UI: &str = "host/admin/ui";
 const TESTS: &str = "tests/browser";
@@ -26,7 +29,7 @@ const PACKAGES: [&str; 4] = ["chromium", "chromium-common", "fonts-inter", "font
 
 /// Builds and installs what the tests need, and runs Playwright with these arguments.
 pub(crate) fn test(arguments: &[&str]) -> Result<()> {
-    install().context(tools::BROWSER.advice)?;
+    install().context(ADVICE)?;
     run(Command::new("npm").args(["run", "build"]).current_dir(root().join(UI)))?;
     guests::build()?;
     // The minimal build is needed too, because it has the program that starts the tests' servers.

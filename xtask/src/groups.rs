@@ -21,6 +21,12 @@ pub(crate) struct Group {
     pub(crate) tools: &'static [&'static Tool],
 }
 
+impl Group {
+    pub(crate) fn needs(&self, tool: &Tool) -> bool {
+        self.tools.iter().any(|it| it.name == tool.name)
+    }
+}
+
 /// The listed groups, and one for each broker that has its servers in its own folder.
 pub(crate) static ALL: LazyLock<Vec<Group>> = LazyLock::new(|| {
     let to_group = |broker: &'static Broker| {
@@ -69,6 +75,10 @@ pub(crate) fn select(arguments: &[&str]) -> Result<Vec<&'static Group>> {
 
     let wants_all = arguments.contains(&"--all");
     Ok(ALL.iter().filter(|group| wants_all || arguments.contains(&group.name)).collect())
+}
+
+pub(crate) fn tools(groups: &[&Group]) -> Vec<&'static Tool> {
+    groups.iter().flat_map(|group| group.tools).copied().collect()
 }
 
 pub(crate) fn names<'a>(groups: impl IntoIterator<Item = &'a Group>) -> Vec<&'static str> {

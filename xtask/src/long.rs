@@ -28,7 +28,7 @@ pub(crate) fn conformance(named: &[&str]) -> Result<()> {
 
     guests::build()?;
     Build::Minimal.build_binaries()?;
-    if let Some(missing) = tools::install(&groups::select(groups)?).first() {
+    if let Some(missing) = tools::install(groups::tools(&groups::select(groups)?)).first() {
         bail!("can't prepare {}; {}", missing.tool.name, missing.tool.advice);
     }
 

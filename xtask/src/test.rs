@@ -59,14 +59,14 @@ fn run_with_full_build(
         // The build uses the processor time that the quick tests leave.
         let is_low_priority = has_quick;
         let full = scope.spawn(move || programs::build(Build::Full, is_low_priority));
-        summary.missing = tools::install(others);
+        summary.missing = tools::install(groups::tools(others));
         if has_quick {
             run_quick(minimal, summary)?;
         }
         join(full)
     })?;
 
-    let is_ready = |group: &&Group| !summary.missing.iter().any(|it| it.is_needed_by(group));
+    let is_ready = |group: &&Group| !summary.missing.iter().any(|it| group.needs(it.tool));
     let (ready, skipped): (Vec<_>, Vec<_>) = others.iter().copied().partition(is_ready);
     summary.skipped_groups = groups::names(skipped);
     summary.reports.extend(run_others(minimal, &full, &groups::names(ready))?);

@@ -4,7 +4,6 @@ use anyhow::Result;
 
 use self::Installer::{Function, Servers};
 use crate::brokers::Broker;
-use crate::groups::Group;
 use crate::install;
 use crate::run::map_concurrently;
 use crate::{browser, languages};
@@ -54,16 +53,8 @@ pub(crate) struct Missing {
     pub(crate) cause: String,
 }
 
-impl Missing {
-    pub(crate) fn is_needed_by(&self, group: &Group) -> bool {
-        group.tools.iter().any(|tool| tool.name == self.tool.name)
-    }
-}
-
-/// Installs the tools of these groups, with programs from the minimal build. Returns the tools that
-/// are missing.
-pub(crate) fn install(groups: &[&Group]) -> Vec<Missing> {
-    let mut tools = Vec::from_iter(groups.iter().flat_map(|group| group.tools).copied());
+/// Installs these tools, with programs from the minimal build. Returns those that are missing.
+pub(crate) fn install(mut tools: Vec<&'static Tool>) -> Vec<Missing> {
     tools.sort_by_key(|tool| tool.name);
     tools.dedup_by_key(|tool| tool.name);
 
@@ -149,8 +140,7 @@ pub(crate) const OPENAPI: Tool = Tool {
 
 pub(crate) const BROWSER: Tool = Tool {
     name: "Chromium and Playwright",
-    advice: "install Node.js 20 or later with npm, and put `chromium` or `google-chrome` on the \
-             search path",
+    advice: browser::ADVICE,
     install: Function(browser::install),
 };
 

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use pumphouse_build::AlreadyReported;
-use pumphouse_contract::copy::shorten;
+use pumphouse_contract::text::shorten;
 use pumphouse_runtime::Error as HostError;
 use pumphouse_telemetry::{MAX_LINE_BYTES, escape_invisible};
 

@@ -15,10 +15,8 @@ use crate::host_headers::{
     is_redriven, make_room_for_rejection, remove_redrive_headers, without_rejection,
 };
 use crate::message::TYPE_HEADER;
+use crate::text::shorten;
 use crate::{Count, Diagnosis, Headers, Message, Reason, Timestamp};
-
-/// Marks the end of a shortened text.
-const ELLIPSIS: &str = "…";
 
 /// The maximum length of each metadata text except the description, in bytes. Shortening
 /// `originalMessageType` loses nothing, because the copy also has the original's type header.
@@ -199,22 +197,6 @@ impl RejectionMetadata {
         pairs.retain(|(name, value)| *name != names::REJECTION_MESSAGE || !value.is_empty());
         pairs
     }
-}
-
-/// Shortens a text to at most `max` bytes. A shortened text ends with `…`.
-#[must_use]
-pub fn shorten(text: &str, max: usize) -> String {
-    if text.len() <= max {
-        return text.to_owned();
-    }
-    let Some(room) = max.checked_sub(ELLIPSIS.len()) else {
-        return String::new();
-    };
-
-    let end = text.floor_char_boundary(room);
-    let mut short = text.get(..end).unwrap_or_default().to_owned();
-    short.push_str(ELLIPSIS);
-    short
 }
 
 /// Replaces characters that some brokers refuse by U+FFFD: U+FFFE, U+FFFF, and control characters

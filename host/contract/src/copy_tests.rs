@@ -175,11 +175,3 @@ fn c_6_handlers_see_no_counter_among_the_headers() {
     let plain = Arc::new(Message::default());
     assert!(Arc::ptr_eq(&plain, &for_handler(&plain, "orders", false)));
 }
-
-#[test]
-fn a_text_is_shortened_between_characters() {
-    assert_eq!(shorten("abc", 3), "abc");
-    assert_eq!(shorten("abcdef", 5), "ab…");
-    assert_eq!(shorten("ääää", 6), "ä…");
-    assert_eq!(shorten("abcdef", 2), "");
-}

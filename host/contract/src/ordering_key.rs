@@ -4,8 +4,8 @@
 //! form. The message itself always keeps its whole key: refusing a long key would lose a dead
 //! letter, and changing it would break the order.
 
-use crate::copy::shorten;
 use crate::names::hash;
+use crate::text::shorten;
 
 /// The longest key that Pub/Sub allows. SQS allows less.
 const MAX_BYTES: usize = 1_024;

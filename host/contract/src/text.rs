@@ -1,5 +1,5 @@
 //! Decodes the text that users save or pipe: configurations, secrets, certificates, messages and
-//! the files of projects.
+//! the files of projects. Also shortens text.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -7,6 +7,9 @@ use std::io::{self, BufRead, BufReader, ErrorKind, Read};
 use std::path::Path;
 
 use encoding_rs::{Decoder, DecoderResult, UTF_8};
+
+/// Marks the end of a shortened text.
+const ELLIPSIS: &str = "…";
 
 /// Reads a whole file with [`decode`].
 ///
@@ -93,6 +96,22 @@ impl<R: BufRead> Read for Decoded<R> {
     }
 }
 
+/// Shortens a text to at most `max` bytes. A shortened text ends with `…`.
+#[must_use]
+pub fn shorten(text: &str, max: usize) -> String {
+    if text.len() <= max {
+        return text.to_owned();
+    }
+    let Some(room) = max.checked_sub(ELLIPSIS.len()) else {
+        return String::new();
+    };
+
+    let end = text.floor_char_boundary(room);
+    let mut short = text.get(..end).unwrap_or_default().to_owned();
+    short.push_str(ELLIPSIS);
+    short
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -127,5 +146,13 @@ mod tests {
             let error = lines.next().unwrap().unwrap_err().to_string();
             assert_eq!(error, format!("line 2 isn't {encoding}; save the text as UTF-8"));
         }
+    }
+
+    #[test]
+    fn a_text_is_shortened_between_characters() {
+        assert_eq!(shorten("abc", 3), "abc");
+        assert_eq!(shorten("abcdef", 5), "ab…");
+        assert_eq!(shorten("ääää", 6), "ä…");
+        assert_eq!(shorten("abcdef", 2), "");
     }
 }

@@ -7,10 +7,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::copy::{is_dead_letter, names, shorten};
+use pumphouse_contract::copy::{is_dead_letter, names};
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{Event, PublishError, Sink};
 use pumphouse_contract::routing::{MessageFields, is_all_handlers};
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{DeadLetterResult, Message, Outgoing, TextError};
 use pumphouse_pump::{
     BindingSettings, DeduplicationKey, Pump, Recipients, RedriveError, may_repeat_write,

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_contract::Mono;
-use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{Condition, ReceiveError};
+use pumphouse_contract::text::shorten;
 use tracing::{error, info, warn};
 
 use crate::record::log::MAX_TEXT_BYTES;

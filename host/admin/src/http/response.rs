@@ -6,8 +6,8 @@ use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::StoreError;
+use pumphouse_contract::text::shorten;
 use serde::Serialize;
 
 use crate::json::{InvalidMessage, PROBLEM_JSON, Problem};

@@ -11,7 +11,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use pumphouse_contract::copy::{names, shorten};
+use pumphouse_contract::copy::names;
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{
     HeaderValue, Message, Outgoing, Reason, RejectionMetadata, TextError, host_headers, text_error,
 };

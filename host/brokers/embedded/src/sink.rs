@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use pumphouse_contract::copy::{SHORT_DESCRIPTION, shorten};
+use pumphouse_contract::copy::SHORT_DESCRIPTION;
 use pumphouse_contract::host_headers::is_redriven;
 use pumphouse_contract::ports::{BoxFuture, Depth, HeaderTypes, PublishError, Sink};
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{Headers, Message, Outgoing, TextError, text_error};
 
 use crate::backend::Backend;

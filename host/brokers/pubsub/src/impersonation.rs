@@ -9,11 +9,11 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use google_cloud_auth::credentials::{CacheableResource, Credentials};
 use pumphouse_broker_common::environment::check_variables;
-use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::GoogleTokenError::{Denied, Invalid, Unavailable};
 use pumphouse_contract::ports::{
     BoxFuture, GoogleIam, GoogleToken, GoogleTokenError, GoogleTokenKind, project_of_account,
 };
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{TextError, Timestamp, text, text_error, with_causes};
 use reqwest::Client;
 use serde_json::{Value, json};

@@ -28,22 +28,26 @@
 //!
 //! 1. `broker` reads the configuration, and `connection` opens sources and destinations.
 //!    `impersonation` gets the tokens of the handlers' service accounts.
-//! 2. `pull`, `stream`, `settle`, `sink` and `provision` make the requests.
-//! 3. `client` and `receivers` connect, `calls` classifies errors, and `incoming` and `outgoing` convert messages.
+//! 2. `pull`, `stream`, `probe`, `settle`, `sink` and `provision` make the requests.
+//! 3. `client` connects, with `receivers`, `admin_clients` and `connector`. `calls` classifies
+//!    errors, and `incoming` and `outgoing` convert messages.
 //! 4. `settings` has the plain data.
 
+mod admin_clients;
 mod broker;
 mod calls;
 mod capabilities;
 mod client;
 mod config;
 mod connection;
+mod connector;
 mod credentials;
 #[doc(hidden)]
 pub mod fuzzing;
 mod impersonation;
 mod incoming;
 mod outgoing;
+mod probe;
 mod project;
 mod provision;
 mod pull;
@@ -57,7 +61,8 @@ pub use pumphouse_broker_common::{Provision, ProvisionError, Timeouts};
 
 pub use crate::broker::PubsubBroker;
 pub use crate::capabilities::capabilities;
-pub use crate::client::{Pubsub, PubsubError};
+pub use crate::client::Pubsub;
+pub use crate::connector::PubsubError;
 pub use crate::impersonation::IamClient;
 pub use crate::incoming::broker_count;
 pub use crate::settings::{

@@ -4,16 +4,12 @@
 
 use std::sync::Arc;
 
-use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::GetSubscriptionRequest;
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::subscriber_client::SubscriberClient;
 use parking_lot::Mutex;
-use pumphouse_broker_common::{ErrorKind, with_timeout};
 use tokio::time::Instant;
 use tonic::transport::Channel;
 
-use crate::Pubsub;
-use crate::calls::{CallError, call_grpc};
-use crate::client::{Connector, MAX_RESPONSE_BYTES};
+use crate::connector::{Connector, MAX_RESPONSE_BYTES};
 
 /// Half of Google's limit, because each stream may make a probe at the same time.
 const MAX_USERS: usize = 50;
@@ -30,7 +26,7 @@ pub(crate) struct Receiver {
     /// When the service last sent something.
     last_answer: Mutex<Option<Instant>>,
     /// Held during `check_silence`, so that the connection's users share one probe.
-    probing: tokio::sync::Mutex<()>,
+    pub(crate) probing: tokio::sync::Mutex<()>,
 }
 
 impl Receivers {
@@ -61,37 +57,7 @@ impl Receiver {
         *self.last_answer.lock() = Some(Instant::now());
     }
 
-    /// Checks that Pub/Sub is available, unless it has answered on this connection after `since`.
-    /// Probes count towards the project's quota of administrator calls, so we make few.
-    pub(crate) async fn check_silence(
-        &self,
-        since: Instant,
-        pubsub: &Pubsub,
-        subscription: &str,
-    ) -> Result<(), CallError> {
-        let probe = async {
-            let _turn = self.probing.lock().await;
-            if self.last_answer.lock().is_some_and(|at| at > since) {
-                return Ok(());
-            }
-            self.probe(pubsub, subscription).await
-        };
-        with_timeout(pubsub.timeouts.settle, probe).await
-    }
-
-    /// Makes a call that changes nothing. A refusal also proves that Pub/Sub is available, for
-    /// example if the credentials don't allow this call, or its quota is used up.
-    async fn probe(&self, pubsub: &Pubsub, subscription: &str) -> Result<(), CallError> {
-        let message = GetSubscriptionRequest { subscription: subscription.to_owned() };
-        let request = pubsub.request(message, ("subscription", subscription)).await?;
-        match call_grpc(pubsub.timeouts.settle, self.client().get_subscription(request)).await {
-            Err(error) if matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Missing) => {
-                Err(error)
-            }
-            _ => {
-                self.note_answer();
-                Ok(())
-            }
-        }
+    pub(crate) fn has_answered_since(&self, since: Instant) -> bool {
+        self.last_answer.lock().is_some_and(|at| at > since)
     }
 }

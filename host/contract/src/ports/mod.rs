@@ -14,6 +14,7 @@ mod aws;
 mod database;
 mod google;
 mod handler;
+mod observer;
 mod sink;
 mod source;
 mod tracer;
@@ -24,6 +25,7 @@ pub use self::aws::*;
 pub use self::database::*;
 pub use self::google::*;
 pub use self::handler::*;
+pub use self::observer::*;
 pub use self::sink::*;
 pub use self::source::*;
 pub use self::tracer::*;
@@ -34,6 +36,5 @@ pub use crate::effective_limits::{
     EffectiveConcurrency, EffectiveHandler, EffectiveLimits, EffectiveTenant,
 };
 pub use crate::future::BoxFuture;
-pub use crate::observe::{Event, Observer};
 pub use crate::store::{KeyStore, StoreError};
 pub use crate::usage::{TenantStatus, Tenants};

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
 use pumphouse_contract::canary::CanaryFailure;
-use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::RunningCanary;
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{Fault, Message, Outcome, TextError};
 
 use crate::record::log::short_id;

@@ -7,10 +7,10 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use pumphouse_contract::FaultKind;
-use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{
     Begun, BegunBatch, Database, DatabaseUnavailable, Interruption, Mark, Transaction,
 };
+use pumphouse_contract::text::shorten;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 

@@ -16,8 +16,9 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use pumphouse_contract::copy::{names, shorten};
+use pumphouse_contract::copy::names;
 use pumphouse_contract::ports::{BoxFuture, CallMemory, HeaderTypes, Outbox, OutboxError, Sink};
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{Message, Outgoing, TextError, TraceContext};
 use sha2::{Digest, Sha256};
 

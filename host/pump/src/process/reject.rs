@@ -4,10 +4,11 @@
 
 use std::time::Duration;
 
-use pumphouse_contract::copy::{rejected_at, shorten};
+use pumphouse_contract::copy::rejected_at;
 use pumphouse_contract::host_headers::without_rejection;
 use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::{Action, Event, Operation, PublishError, Sink, publish_copy};
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{
     Message, Outgoing, Reason, RejectionCause, RejectionOrigin, TraceContext, to_dead_letter,
 };

@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use pumphouse_contract::canary::CanaryFailure;
-use pumphouse_contract::copy::shorten;
 use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::{Action, SettleFailure, Version};
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::trace::TraceContext;
 use pumphouse_contract::{Count, Fault, FaultKind, Message};
 use tracing::Span;

@@ -28,12 +28,12 @@ use std::time::Duration;
 
 use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
 use pumphouse_contract::canary::CanaryFailure;
-use pumphouse_contract::copy::shorten;
 use pumphouse_contract::health::Results;
 use pumphouse_contract::ports::{
     Action, DeliveryResult, Event, Handler, Interruption, Observer, Ordering, RetryCause,
     SpanSubject, Version,
 };
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{
     CallReport, Decision, Fault, FaultKind, Message, Mono, Outcome, Rejection,
 };

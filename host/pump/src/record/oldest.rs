@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::UnfinishedMessage;
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{Message, Mono};
 
 use crate::verdict::FORGET_AFTER_SECONDS;

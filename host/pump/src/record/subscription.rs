@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{Action, Event, SettleFailure};
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{Message, Mono};
 
 use super::attempt::AttemptRecord;

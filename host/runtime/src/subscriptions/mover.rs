@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_config::{Config, Route, Subscription};
-use pumphouse_contract::copy::shorten;
 use pumphouse_contract::header_names as names;
 use pumphouse_contract::names::{MAX_NAME_BYTES, is_name};
 use pumphouse_contract::ports::{BoxFuture, Call, Handler, Invocation, Ordering, Version};
 use pumphouse_contract::routing::Unmatched;
 use pumphouse_contract::settings::BacklogLimit;
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{
     CallReport, Fault, FaultKind, Message, Outcome, Reason, Rejection, Timestamp,
 };

@@ -2,7 +2,7 @@
 
 use http::Uri;
 use http::uri::{Authority, Scheme};
-use pumphouse_contract::copy::shorten;
+use pumphouse_contract::text::shorten;
 use pumphouse_protocol::network::{HttpGrant, HttpRule, HttpScheme};
 
 const MAX_METHOD_LEN: usize = 32;

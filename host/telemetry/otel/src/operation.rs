@@ -6,8 +6,8 @@ use opentelemetry::KeyValue;
 use opentelemetry::trace::{Span as _, SpanBuilder, SpanKind};
 use opentelemetry_sdk::trace::Span;
 use pumphouse_contract::TraceContext;
-use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{ChildSpan, Operation, OperationResult, Sink};
+use pumphouse_contract::text::shorten;
 
 use crate::span::{MAX_TEXT_BYTES, context_of, link_to, set_error};
 

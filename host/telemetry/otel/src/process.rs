@@ -8,12 +8,13 @@ use opentelemetry::trace::{Span as _, SpanBuilder, SpanKind, TracerProvider};
 use opentelemetry::{InstrumentationScope, KeyValue};
 use opentelemetry_sdk::trace::{SdkTracer, SdkTracerProvider, Span};
 use parking_lot::Mutex;
-use pumphouse_contract::copy::{names, shorten};
+use pumphouse_contract::copy::names;
 use pumphouse_contract::names::{short_digest, tenant_of};
 use pumphouse_contract::ports::{
     ChildSpan, DeliveryResult, Operation, ParentSpan, ProcessSpan, RetryCause, SpanSubject,
     TracedDelivery, Tracer,
 };
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{Decision, Message, TraceContext};
 
 use crate::operation::{OperationSpan, describe};

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use pumphouse_contract::copy::shorten;
+use pumphouse_contract::text::shorten;
 use serde_json::Value;
 
 use super::escape_invisible;

@@ -144,7 +144,7 @@ fn table_of(test: Test) -> Table {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backlog::Kind;
+    use crate::rows::Kind;
 
     /// These checks are one test, because their hosts share a link to the `pumphouse` program. A
     /// separate test could remove that link while another still needs it.

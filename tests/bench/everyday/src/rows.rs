@@ -5,7 +5,15 @@ use std::fmt;
 
 use pumphouse_test_brokers::Kafka;
 
-use crate::backlog::Kind;
+/// The broker of a row that measures a backlog.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Kind {
+    Embedded,
+    Pgmq,
+    Rabbitmq,
+    Kafka,
+    Redis,
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Language {

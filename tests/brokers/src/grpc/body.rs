@@ -14,7 +14,6 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::{Interval, interval, timeout};
 
-use super::forwarder::Closed;
 use super::limits::FlowControl;
 use super::message::{MessageBuffer, edit_message, frame};
 use super::protocol::{Edit, Grpc};
@@ -28,6 +27,11 @@ pub(super) const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How often a stream that withholds messages checks whether it has room.
 const FLOW_INTERVAL: Duration = Duration::from_millis(5);
+
+/// The error that resets a call without an answer.
+#[derive(Debug, thiserror::Error)]
+#[error("call reset on purpose, or because there is no answer from the server")]
+pub(super) struct Closed;
 
 /// A frame, or an error that ends the body early.
 type FrameResult = Result<Frame<Bytes>, Box<dyn Error + Send + Sync>>;

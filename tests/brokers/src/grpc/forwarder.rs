@@ -17,7 +17,7 @@ use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::body::{DRAIN_TIMEOUT, RequestBody, RequestStart, ResponseBody, drain_stream};
+use super::body::{Closed, DRAIN_TIMEOUT, RequestBody, RequestStart, ResponseBody, drain_stream};
 use super::limits::{
     FlowControl, Leases, MAX_STREAMS_PER_CONNECTION, QUOTA_EXCEEDED, is_administrator_operation,
 };
@@ -33,11 +33,6 @@ const STREAMING: &str = "Streaming";
 
 type ProxyResponse = Response<ResponseBody>;
 type Server = SendRequest<RequestBody>;
-
-/// The error that resets a call without an answer.
-#[derive(Debug, thiserror::Error)]
-#[error("call reset on purpose, or because there is no answer from the server")]
-pub(super) struct Closed;
 
 /// The state of a proxy, shared by its connections.
 pub(super) struct Forwarder {

@@ -1,6 +1,4 @@
-//! Decides how far a subscription reads ahead, and divides its memory among its windows.
-
-use std::time::Duration;
+//! Divides a subscription's memory among its windows, and pauses those that have enough records.
 
 use pumphouse_contract::Mono;
 
@@ -13,34 +11,6 @@ const MIN_BYTES: usize = 256 << 10;
 /// With many partitions, an equal share of the memory is tiny. So a window may instead grow to a
 /// sixteenth of the subscription's free memory, if that is more.
 const FREE_MEMORY_DIVISOR: usize = 16;
-/// A window reads this many records ahead, even if few are received.
-const MIN_BACKLOG: usize = 250;
-/// On top of that, a window reads as many records as the subscription takes in this many seconds.
-/// This keeps pauses rare, which matters because each pause of a partition drops what the client
-/// has fetched ahead.
-const BACKLOG_SECONDS: usize = 4;
-
-/// Counts the records that receives have taken in this second and the last.
-#[derive(Default)]
-pub(super) struct RecentRecords {
-    second_began: Mono,
-    current: usize,
-    previous: usize,
-}
-
-impl RecentRecords {
-    pub(super) fn add(&mut self, records: usize, now: Mono) {
-        if now.since(self.second_began) >= Duration::from_secs(1) {
-            (self.second_began, self.previous) = (now, std::mem::take(&mut self.current));
-        }
-        self.current += records;
-    }
-
-    /// How many records a window may have that no receive has reached yet.
-    fn max_backlog(&self) -> usize {
-        MIN_BACKLOG + BACKLOG_SECONDS * self.current.max(self.previous)
-    }
-}
 
 impl State {
     pub(super) fn held_bytes(&self) -> usize {
@@ -155,12 +125,14 @@ impl State {
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
+    use std::time::Duration;
 
     use pumphouse_contract::message_memory::MessageMemory;
     use pumphouse_contract::{Message, Timestamp};
 
     use super::*;
     use crate::source::checkpoint::Checkpoint;
+    use crate::source::read_ahead::MIN_BACKLOG;
     use crate::source::state::OwnedPartition;
     use crate::source::window::{Now, Window};
     use crate::wire::Record;

@@ -13,6 +13,7 @@ mod load;
 mod member;
 mod membership;
 mod memory;
+mod read_ahead;
 mod state;
 mod window;
 

@@ -17,7 +17,7 @@ use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::checkpoint::MAX_HEADS;
-use super::memory::RecentRecords;
+use super::read_ahead::RecentRecords;
 use super::window::{DeliveryId, MAX_RECORDS, Window};
 use crate::client::error::Error;
 use crate::metadata::TopicId;

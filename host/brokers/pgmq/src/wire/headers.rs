@@ -9,7 +9,8 @@ use pumphouse_broker_common::attributes::{
     CONTENT_TYPE, ENCODING, PACKED, hash_key, metadata_to_send, take_content_type,
 };
 use pumphouse_broker_common::packed::Packed;
-use pumphouse_contract::copy::{clean, names, shorten};
+use pumphouse_contract::copy::{clean, names};
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{HeaderValue, Message, Outgoing};
 use serde_json::Value;
 use serde_json::value::RawValue;

@@ -1,41 +1,18 @@
 //! Reads and creates topics and subscriptions, with Google's library.
 
 use futures_util::{FutureExt, TryFutureExt};
-use google_cloud_gax::client_builder;
 use google_cloud_gax::error::Error;
-use google_cloud_gax::retry_policy::NeverRetry;
-use google_cloud_pubsub::client::{SubscriptionAdmin, TopicAdmin};
 use google_cloud_pubsub::model::{Subscription, Topic};
 use pumphouse_broker_common::{none_if_missing, with_timeout};
 use pumphouse_contract::with_causes;
 use tonic::Code;
 
+use crate::admin_clients::AdminClients;
 use crate::calls::{CallError, from_library, status_code};
 use crate::{ProvisionError, Pubsub};
 
 /// The maximum number of pages to search for a topic's first subscription. Pages can be empty.
 const MAX_PAGES: usize = 100;
-
-/// Google's clients for administration. They use REST, and read `HTTPS_PROXY` and `NO_PROXY`.
-pub(crate) struct AdminClients {
-    topics: TopicAdmin,
-    subscriptions: SubscriptionAdmin,
-}
-
-impl AdminClients {
-    /// Disables the library's retries, because our callers retry.
-    async fn build(pubsub: &Pubsub) -> Result<Self, client_builder::Error> {
-        let topics = TopicAdmin::builder()
-            .with_endpoint(&pubsub.endpoint)
-            .with_credentials(pubsub.credentials.clone())
-            .with_retry_policy(NeverRetry);
-        let subscriptions = SubscriptionAdmin::builder()
-            .with_endpoint(&pubsub.endpoint)
-            .with_credentials(pubsub.credentials.clone())
-            .with_retry_policy(NeverRetry);
-        Ok(Self { topics: topics.build().await?, subscriptions: subscriptions.build().await? })
-    }
-}
 
 /// Makes the calls that provision one resource. Every error names that resource.
 pub(crate) struct Admin<'a> {
@@ -124,7 +101,7 @@ impl<'a> Admin<'a> {
     /// Builds the clients at their first use, because a host that provisions nothing needs none.
     async fn clients(&self) -> Result<&'a AdminClients, ProvisionError> {
         // Without the box, the future of a publish exceeds the compiler's recursion limit.
-        let build = || AdminClients::build(self.pubsub).boxed();
+        let build = || AdminClients::build(&self.pubsub.endpoint, &self.pubsub.credentials).boxed();
         let clients = self.pubsub.admin.get_or_try_init(build).await;
         clients.map_err(|error| ProvisionError::Refused {
             resource: self.resource.to_owned(),

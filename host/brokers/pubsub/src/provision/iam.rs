@@ -17,7 +17,7 @@ use pumphouse_broker_common::ErrorKind;
 use tonic::{Code, Status};
 
 use crate::calls::{CallError, call_grpc, from_status, status_code};
-use crate::client::Connector;
+use crate::connector::Connector;
 use crate::{NativeDeadLetter, ProvisionError, Pubsub};
 
 const RESOURCE_MANAGER: &str = "https://cloudresourcemanager.googleapis.com";

@@ -9,7 +9,7 @@ pub(crate) mod warnings;
 
 use pumphouse_broker_common::{Difference, Warning};
 
-pub(crate) use self::admin::{Admin, AdminClients};
+pub(crate) use self::admin::Admin;
 pub(crate) use self::destination::keeps_messages;
 use self::subscription::{compare, from_spec};
 use crate::{Provision, ProvisionError, Pubsub, SinkSpec, SourceSpec, SubscriptionProperties};

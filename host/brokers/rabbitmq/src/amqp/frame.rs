@@ -3,7 +3,7 @@
 
 use bytes::{Buf, Bytes, BytesMut};
 use pumphouse_broker_common::ErrorKind;
-use pumphouse_contract::copy::shorten;
+use pumphouse_contract::text::shorten;
 
 use super::encode::fill_in;
 use super::{Error, Field, INTERNAL_ERROR, Value};

@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use pumphouse_broker_common::attributes::CONTENT_TYPE;
-use pumphouse_contract::copy::{names, shorten};
+use pumphouse_contract::copy::names;
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{HeaderValue, Outgoing, RejectionMetadata, Timestamp};
 
 use super::original::Original;

@@ -11,8 +11,9 @@ use pumphouse_broker_common::attributes::{
     CONTENT_TYPE, ENCODING, PACK_LAST, PACKED, hash_key, is_redriven,
 };
 use pumphouse_broker_common::{ceil_seconds, saturating_i32};
-use pumphouse_contract::copy::{names, shorten};
+use pumphouse_contract::copy::names;
 use pumphouse_contract::lambda::sns_headers;
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT, TRACESTATE};
 use pumphouse_contract::{HeaderValue, Outgoing, TextError, text_error};
 

@@ -5,8 +5,9 @@ use std::iter::{once, repeat};
 
 use anyhow::Result;
 use pumphouse_admin::JsonDeadLetter;
-use pumphouse_contract::copy::{original_headers, shorten};
+use pumphouse_contract::copy::original_headers;
 use pumphouse_contract::names::short_digest;
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::text::without_byte_order_mark;
 use pumphouse_contract::{Diagnosis, Timestamp};
 use pumphouse_store::dead_letters::{DestinationCount, Entry, Summary};

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use pumphouse_build::AlreadyReported;
-use pumphouse_contract::copy::shorten;
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{Count, Decision, Fault, MissingGrant};
 use pumphouse_pump::AddressedMessage;
 use pumphouse_telemetry::Escaped;

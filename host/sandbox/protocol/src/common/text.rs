@@ -1,6 +1,6 @@
 //! Formats sizes and untrusted text for errors and logs.
 
-use pumphouse_contract::copy::shorten;
+use pumphouse_contract::text::shorten;
 
 /// Formats a size as in the configuration.
 pub fn format_size(bytes: u64) -> String {

@@ -10,9 +10,9 @@ use std::time::{Duration, SystemTime};
 use parking_lot::Mutex;
 use pumphouse_contract::activity::{FailedRequest, MAX_FAILED_REQUESTS};
 use pumphouse_contract::concurrency::Trouble;
-use pumphouse_contract::copy::shorten;
 use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::{Batch, Effects, Invocation};
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{
     BatchReport, CallUsage, Count, Diagnosis, Fault, FaultKind, Message, Timestamp, TraceContext,
 };

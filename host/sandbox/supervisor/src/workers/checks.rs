@@ -12,9 +12,9 @@ use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
 use pumphouse_contract::batch::check_length;
-use pumphouse_contract::copy::shorten;
 use pumphouse_contract::hold::{MAX_HOLD, MIN_HOLD};
 use pumphouse_contract::ports::{Operation, OperationResult, Statement};
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{
     BatchReport, CallReport, CallUsage, Fault, FaultKind, Outcome, Outgoing, Rejection,
 };

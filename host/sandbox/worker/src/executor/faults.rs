@@ -1,8 +1,8 @@
 //! Explains to the handler's author why a call gave no answer. Turns the traps and errors of a
 //! guest into faults.
 
-use pumphouse_contract::copy::shorten;
 use pumphouse_contract::settings::Limits;
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{Fault, FaultKind};
 use pumphouse_protocol::MAX_RESULT_BYTES;
 use pumphouse_protocol::common::{escape, format_size, truncate_to_millis};

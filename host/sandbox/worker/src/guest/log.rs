@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use pumphouse_contract::copy::shorten;
+use pumphouse_contract::text::shorten;
 use pumphouse_outbound::RequestLog;
 use pumphouse_protocol::common::escape;
 use pumphouse_protocol::network::{LoggedRequest, ServerFailure};

@@ -5,12 +5,12 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{
     BoxFuture, ChildSpan, GoogleToken, GoogleTokenError, GoogleTokenKind, Operation,
     OperationResult, Outbox, OutboxError, ParentSpan, QueryResult, Queryable, SqlError, Statement,
     TransactionStatus,
 };
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{Outgoing, TraceContext};
 use pumphouse_outbound::tcp::TcpDialer;
 use pumphouse_outbound::{Dialer, Socket};

@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use pumphouse_contract::copy::{CauseCode, clean, is_dead_letter, names, shorten};
+use pumphouse_contract::copy::{CauseCode, clean, is_dead_letter, names};
 use pumphouse_contract::host_headers::{
     is_redriven, make_room_for_rejection, redrive_header, set_redrive_headers, without_rejection,
 };
 use pumphouse_contract::names::hash;
 use pumphouse_contract::ordering_key::abbreviate;
 use pumphouse_contract::routing::is_all_handlers;
+use pumphouse_contract::text::shorten;
 use pumphouse_contract::{Message, Reason, Timestamp};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};

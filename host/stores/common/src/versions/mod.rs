@@ -16,8 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::canary::CanaryPlan;
-use pumphouse_contract::copy::shorten;
 use pumphouse_contract::store::StoreError;
+use pumphouse_contract::text::shorten;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -11,10 +11,10 @@ use anyhow::{Context, Result, ensure};
 use pumphouse_e2e::{Host, TestEnv, cpu_seconds};
 use tokio::runtime::Runtime;
 
-pub(crate) use self::queues::Kind;
 use self::queues::{Backlog, Server};
 use crate::embedded::{TENANT, acks, handle_first_message, set_paused};
 use crate::report::{Cells, verdict};
+use crate::rows::Kind;
 
 /// How many messages are measured. `SHORT` and `LONG` are the lengths of the two queues.
 const HANDLED: usize = 5_000;

@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 
 use super::TIMEOUT;
 use crate::embedded::BODY_BYTES;
-use crate::rows::Broker;
+use crate::rows::{Broker, Kind};
 
 /// The number of ordering keys among the messages behind the hot key. With so few keys, no receive
 /// can fill its batch.
@@ -21,15 +21,6 @@ const KAFKA_KEYS: usize = 1_000;
 const PARTITIONS: u32 = 100;
 const BATCH: usize = 5_000;
 const FILL_POLL: Duration = Duration::from_millis(20);
-
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Kind {
-    Embedded,
-    Pgmq,
-    Rabbitmq,
-    Kafka,
-    Redis,
-}
 
 #[derive(Clone, Copy)]
 pub(super) struct Backlog {

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use super::source::SettleFailure;
 use crate::dead_letter_result::DeadLetterResult;
 use crate::decide::Decision;
 use crate::policy::Destination;
-use crate::ports::SettleFailure;
 use crate::{CallUsage, Count, FaultKind, Reason};
 
 /// Something that happened in a pump. `took` is always the duration of the operation.
