@@ -114,13 +114,13 @@ pub(crate) struct RedriveOptions {
     #[arg(long, value_parser = ["handler", "source"], default_value = "handler")]
     pub(crate) via: String,
     /// Redrive even if that may repeat a committed transaction, an HTTP write or a known duplicate
-    #[arg(long, hide = true)]
+    #[arg(long)]
     pub(crate) force: bool,
     /// The subscription for dead letters that the broker moved, or whose subscription was renamed
-    #[arg(long, value_name = "SUBSCRIPTION", hide = true)]
+    #[arg(long, value_name = "SUBSCRIPTION")]
     pub(crate) to: Option<String>,
     /// A handler for dead letters that the broker moved, or whose handler was renamed; repeatable
-    #[arg(long = "to-handler", value_name = "[TENANT/]NAME", hide = true)]
+    #[arg(long = "to-handler", value_name = "[TENANT/]NAME")]
     pub(crate) to_handlers: Vec<String>,
 }
 
@@ -159,10 +159,10 @@ pub(crate) struct FilterOptions {
     #[arg(long, global = true, value_name = "TIME", value_parser = time)]
     until: Option<Timestamp>,
     /// Only messages whose last redrive had the result `duplicate`
-    #[arg(long, global = true, hide = true)]
+    #[arg(long, global = true)]
     duplicates: bool,
     /// The dead letters that only the index still has, or whose destination was renamed
-    #[arg(long, global = true, conflicts_with = "scan", hide = true)]
+    #[arg(long, global = true, conflicts_with = "scan")]
     missing: bool,
 }
 

@@ -53,7 +53,7 @@ pub(crate) struct Rollback {
     #[arg(value_name = "VERSION")]
     pub(crate) to: Option<String>,
     /// Return to VERSION even if it was rolled back before
-    #[arg(long, requires = "to", hide = true)]
+    #[arg(long, requires = "to")]
     pub(crate) force: bool,
     #[command(flatten)]
     pub(crate) handler: HandlerOptions,
