@@ -37,5 +37,13 @@ fn brokers() -> Brokers {
     brokers.add(pumphouse_pubsub::PubsubBroker::default());
     #[cfg(feature = "rocketmq")]
     brokers.add(pumphouse_rocketmq::RocketmqBroker::default());
+    #[cfg(feature = "pgmq")]
+    brokers.add(pumphouse_pgmq::PgmqBroker);
+    #[cfg(feature = "rabbitmq")]
+    brokers.add(pumphouse_rabbitmq::RabbitmqBroker::default());
+    #[cfg(feature = "kafka")]
+    brokers.add(pumphouse_kafka::KafkaBroker);
+    #[cfg(feature = "redis")]
+    brokers.add(pumphouse_redis::RedisBroker);
     brokers
 }
