@@ -171,6 +171,8 @@ pub(crate) fn fuzz(arguments: &[&str]) -> Result<()> {
             targets.join(", ")
         );
     }
+    // Starts from the host's versions. Cargo adds the fuzzer's own crates.
+    std::fs::copy(root().join("Cargo.lock"), root().join("fuzz/Cargo.lock"))?;
     for target in targets.iter().filter(|it| only.is_none_or(|only| it.as_str() == only)) {
         run(&mut fuzz_one(target, seconds))?;
     }
