@@ -13,8 +13,8 @@ use tracing::Span;
 
 use crate::leases::LeasedDelivery;
 use crate::record::log;
+use crate::retry_window::RetryWindow;
 use crate::settings::Subscription;
-use crate::window::Window;
 
 /// A message that the pump has received, or a redriven one.
 pub(crate) struct Incoming<'a> {
@@ -26,7 +26,7 @@ pub(crate) struct Incoming<'a> {
     pub(crate) is_dead_letter: bool,
     subscription: &'a Subscription,
     origin: Origin<'a>,
-    window: Option<Box<Window>>,
+    window: Option<Box<RetryWindow>>,
 }
 
 enum Origin<'a> {
@@ -190,7 +190,8 @@ impl<'a> Incoming<'a> {
     /// Asks the store how much of `retry.window` has passed, if the store keeps that.
     pub(crate) async fn load_retry_window(&mut self) {
         if self.has_window_in_store() && !self.is_first_delivery() {
-            let window = Box::pin(Window::load_or_start(self.subscription, self.message)).await;
+            let window =
+                Box::pin(RetryWindow::load_or_start(self.subscription, self.message)).await;
             self.window = window.map(Box::new);
         }
     }

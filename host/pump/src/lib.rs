@@ -71,13 +71,13 @@ mod pump;
 mod receive;
 mod record;
 mod redrive;
+mod retry_window;
 mod router;
 mod settings;
 mod signals;
 mod status;
 mod verdict;
 mod waiter;
-mod window;
 
 pub use binding::undone_commit::may_repeat_write;
 pub use clock::SystemClock;

@@ -20,14 +20,14 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(1);
 const TIMER: &str = "window";
 
 /// The retry window of one message.
-pub(crate) struct Window {
+pub(crate) struct RetryWindow {
     key: MessageKey,
     /// How much of the window had passed at `loaded_at`.
     elapsed: Duration,
     loaded_at: Mono,
 }
 
-impl Window {
+impl RetryWindow {
     /// Reads the message's window from the store, or starts it now. `None` if the subscription has
     /// no store for it.
     ///
