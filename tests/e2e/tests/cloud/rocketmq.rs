@@ -276,7 +276,7 @@ fn requests_have_the_configured_namespace_and_lease() {
     }
 }
 
-/// Follows "Take over a consumer group" in `docs/reference/rocketmq.md`.
+/// Follows "Take over a consumer group" in `docs/brokers/rocketmq.md`.
 fn a_push_consumers_group_is_taken_over() {
     let rocketmq = Rocketmq::new();
     rocketmq.create_sources(&SERVER);

@@ -79,7 +79,7 @@ async fn pgmq_can_be_installed_later_as_the_reference_says() {
     let fixture = Fixture::new(Order::Unordered).await;
     fixture.sink.publish(outgoing("[1]")).await.unwrap();
 
-    let page = include_str!("../../../../../docs/reference/pgmq.md");
+    let page = include_str!("../../../../../docs/brokers/postgres.md");
     fixture.execute(page.split('`').find(|code| code.starts_with("DROP FUNCTION")).unwrap()).await;
     Postgres::install_pgmq(&fixture.url).await.unwrap();
     connect(&fixture.url).sink("theirs", Provision::Create).await.unwrap();

@@ -16,9 +16,8 @@ fn the_reference_has_one_row_for_each_key() {
 }
 
 #[test]
-fn the_configuration_in_the_guide_is_valid() {
-    let guide = include_str!("../../../../../docs/guides/redis.md");
-    parse_valid(guide.split("```toml").nth(1).unwrap().split("```").next().unwrap());
+fn the_example_configuration_is_valid() {
+    parse_valid(REFERENCE.split("```toml").nth(1).unwrap().split("```").next().unwrap());
 }
 
 #[test]

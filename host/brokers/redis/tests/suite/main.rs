@@ -45,7 +45,7 @@ use pumphouse_test_support::request;
 
 use crate::servers::Server;
 
-const REFERENCE: &str = include_str!("../../../../../docs/reference/redis.md");
+const REFERENCE: &str = include_str!("../../../../../docs/brokers/redis.md");
 
 /// A lease that doesn't end during a test.
 const LEASE: Duration = Duration::from_secs(600);

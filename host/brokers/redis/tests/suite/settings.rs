@@ -28,7 +28,7 @@ async fn open_error(streams: &Streams) -> String {
     streams.connection.open_source(&streams.source).await.err().expect("an error").message
 }
 
-/// Creates a user with the command in `docs/reference/redis.md`. Returns a URL that signs in as
+/// Creates a user with the command in `docs/brokers/redis.md`. Returns a URL that signs in as
 /// that user.
 fn create_user(server: &Server) -> String {
     let command = REFERENCE.lines().find(|line| line.starts_with("ACL SETUSER")).unwrap();

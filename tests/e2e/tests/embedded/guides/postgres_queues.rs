@@ -30,7 +30,7 @@ fn three_hosts_need_nothing_but_the_applications_server() {
     psql("shop", "shop", "CREATE TABLE orders (id integer, amount integer)");
 
     // A prebuilt handler with the same bug replaces the page's JavaScript.
-    let page = read_page("docs/guides/postgres-queues.md")
+    let page = read_page("docs/brokers/postgres.md")
         .replace("$ pumphouse deploy\n", "$ pumphouse deploy billing.wasm --handler billing\n")
         .replace("Error: no currency (handler.js:6)", "missing key 'currency' …");
     let block = |text: &str| code_blocks(&page).find(|it| it.1.contains(text)).unwrap();
