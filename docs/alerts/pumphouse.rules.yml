@@ -1,5 +1,5 @@
 # Alerts for Prometheus. Load this file with `rule_files`, and adapt the thresholds.
-# docs/guides/runbook.md says what to do about each alert.
+# docs/guides/troubleshooting.md says what to do about each alert.
 # Tests run these queries on the host's metrics.
 groups:
   # Number, age and rate of rejected messages, for each destination.

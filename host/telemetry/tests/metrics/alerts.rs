@@ -110,10 +110,19 @@ fn each_alert_has_a_severity_and_a_unique_name() {
 
 #[test]
 fn the_runbook_has_one_entry_for_each_alert() {
-    let runbook = include_str!("../../../../docs/guides/runbook.md");
-    let headings: Vec<&str> = runbook.lines().filter_map(|line| line.strip_prefix("## ")).collect();
-    let names: Vec<String> = alerts().into_iter().map(|alert| alert.name).collect();
-    assert_eq!(headings, names, "the runbook needs the alerts' names as headings, in their order");
+    let page = include_str!("../../../../docs/guides/troubleshooting.md");
+    let is_alert = |word: &&str| word.starts_with("Pumphouse") && *word != "Pumphouse";
+    let mut names: Vec<String> = alerts().into_iter().map(|alert| alert.name).collect();
+    names.sort_unstable();
+
+    let headings = page.lines().filter_map(|line| line.strip_prefix("### "));
+    let mut entries: Vec<&str> = headings.filter(is_alert).collect();
+    entries.sort_unstable();
+    assert_eq!(entries, names, "troubleshooting.md needs each alert's name as a heading");
+
+    for word in page.split(|c: char| !c.is_alphanumeric()).filter(is_alert) {
+        assert!(names.iter().any(|name| name == word), "{word} is not an alert");
+    }
 }
 
 /// There must be alerts on the depth, age and rate of dead letters, and on faults of the host that
