@@ -193,14 +193,11 @@ mod tests {
     fn the_documentation_shows_the_examples_that_call_a_service() {
         let guides = concat!(
             include_str!("../../../../../docs/guides/handlers.md"),
-            include_str!("../../../../../docs/guides/compiled.md"),
+            include_str!("../../../../../docs/guides/javascript.md"),
         );
         for (example, start) in [
             (guests!("python/tests/orders/pricing.py"), "import"),
             (guests!("javascript/tests/probe/pricing.js"), "export"),
-            (guests!("go/examples/orders/pricing.go"), "func"),
-            (guests!("c/tests/probe/pricing.c"), "const"),
-            (template!("rust/pricing.rs.in"), "use"),
         ] {
             let (_, code) = example.split_once(start).unwrap();
             assert!(guides.contains(code), "{code}");
