@@ -123,7 +123,7 @@ services:
     image: apache/rocketmq:5.5.0
     command: sh -c 'echo "$$BROKER_CONF" > /tmp/broker.conf && exec sh mqbroker -n rocketmq-namesrv:9876 -c /tmp/broker.conf'
     environment:
-      # Automatic creation would give topics and groups the wrong settings, see docs/reference/rocketmq.md.
+      # Automatic creation would give topics and groups the wrong settings, see docs/brokers/rocketmq.md.
       BROKER_CONF: |
         brokerIP1=127.0.0.1
         autoCreateTopicEnable=false

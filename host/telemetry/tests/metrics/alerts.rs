@@ -109,7 +109,7 @@ fn each_alert_has_a_severity_and_a_unique_name() {
 }
 
 #[test]
-fn the_runbook_has_one_entry_for_each_alert() {
+fn troubleshooting_has_one_entry_for_each_alert() {
     let page = include_str!("../../../../docs/guides/troubleshooting.md");
     let is_alert = |word: &&str| word.starts_with("Pumphouse") && *word != "Pumphouse";
     let mut names: Vec<String> = alerts().into_iter().map(|alert| alert.name).collect();

@@ -55,7 +55,8 @@ fn the_index_lists_every_page() {
 /// An ADR records why we decided something, and isn't updated like a guide.
 #[test]
 fn no_guide_sends_its_reader_to_an_adr() {
-    for page in pages().iter().filter(|page| page.path.starts_with("docs/guides/")) {
+    let folders = ["docs/guides/", "docs/brokers/"];
+    for page in pages().iter().filter(|page| folders.iter().any(|it| page.path.starts_with(it))) {
         let links = links(&page.text);
         let adr = links.iter().find(|link| link.contains("adr/"));
         assert_eq!(adr, None, "{}: explain the behaviour here, or in the reference", page.path);

@@ -175,8 +175,7 @@ fn a_tenant_deploys_and_sees_a_bad_canary_rolled_back() {
         .replace("ph_…", token.trim());
 
     let mut terminal = Terminal::with_snapshot(&env, &JAVASCRIPT);
-    // A tenant skips the blocks that start a host.
-    for block in code_blocks(&page).filter(|(_, text)| !text.contains("secrets-key")) {
+    for block in code_blocks(&page) {
         // A canary needs traffic.
         scope(|scope| {
             let reader = scope.spawn(|| terminal.follow(block));
