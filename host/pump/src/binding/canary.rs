@@ -1,87 +1,138 @@
-//! Helpers for a handler that has a canary. `run_canary` in `call.rs` calls and scores it.
-//!
-//! A mark in the handler's database also stores the messages that the call publishes, in case they
-//! must be sent again.
+//! Chooses the calls that a canary gets, and scores them. If a canary fails a message, the active
+//! version gets it.
 
 use std::sync::Arc;
 
-use bytes::{Buf, Bytes};
-use pumphouse_contract::canary::CanaryFailure;
-use pumphouse_contract::ports::RunningCanary;
-use pumphouse_contract::text::shorten;
-use pumphouse_contract::{Fault, Message, Outcome, TextError};
+use pumphouse_contract::Message;
+use pumphouse_contract::ports::{RunningCanary, Version};
 
-use crate::record::log::short_id;
+use super::attempt::Attempt;
+use super::call::{Caller, PreparedCall};
+use super::call_end::CallEnd;
+use super::role::{Role, describe_failure, describe_unpublished};
+use crate::record::attempt::AttemptRecord;
+use crate::waiter::{Recalled, Until, Waiter};
 
-// A host includes the canary's first failure in each heartbeat (its periodic report to the other
-// hosts), so the failure's description must be small.
-const MAX_ERROR_BYTES: usize = 700;
-const MAX_BACKTRACE_LINES: usize = 6;
-
-/// How many times a canary's message is sent again to a destination that has never worked.
-pub(super) const MAX_NEW_DESTINATION_RETRIES: u32 = 5;
-
-/// Precedes the messages in a mark if a canary has stored them. A later delivery or a redrive may
-/// publish these messages, and must know that they are a canary's. An unavailable destination
-/// normally stops the subscription, but not if only a canary uses it.
-///
-/// The prefix is unambiguous. Stored messages start with the number of their format, which is never
-/// this byte.
-const CANARY_PREFIX: &[u8] = &[0xff];
-
-/// The part that a call plays in the trial of a canary.
-#[derive(Clone)]
-pub(super) enum Role {
-    /// The call plays no part: there is no canary, or the message has been tried before.
-    Ordinary,
-    /// The canary gets the message.
-    Canary(Arc<RunningCanary>),
-    /// The active version gets the message, and serves as a comparison. If such calls fail too, the
-    /// canary isn't blamed for its failures.
-    Baseline(Arc<RunningCanary>),
-}
-
-/// Labels the encoded messages of a mark as a canary's. A mark without messages stays empty.
-pub(super) fn add_canary_prefix(stored: Bytes) -> Bytes {
-    if stored.is_empty() { stored } else { [CANARY_PREFIX, &stored].concat().into() }
-}
-
-/// Removes the canary's prefix from the messages of a mark, and returns whether it was there.
-pub(super) fn strip_canary_prefix(stored: &mut Bytes) -> bool {
-    let is_canary = stored.starts_with(CANARY_PREFIX);
-    if is_canary {
-        stored.advance(CANARY_PREFIX.len());
+impl Caller {
+    pub(super) fn choose_role(&self, record: &AttemptRecord<'_>) -> Role {
+        // A canary gets only a message's first try. A retry would only repeat the canary's failure
+        // and its side effects.
+        let is_first_try = record.version.is_none() && record.incoming.may_be_first_delivery();
+        if is_first_try { self.role_of_first_try(record.incoming.message) } else { Role::Ordinary }
     }
-    is_canary
-}
 
-pub(super) fn describe_unpublished(why: &TextError, message: &Message) -> CanaryFailure {
-    let error = format!("its transaction is committed, but not all messages were published: {why}");
-    CanaryFailure {
-        message_id: short_id(message),
-        error: shorten(&error, MAX_ERROR_BYTES),
-        backtrace: Vec::new(),
-    }
-}
+    pub(super) fn role_of_first_try(&self, message: &Message) -> Role {
+        let Some(canary) = self.handler.canary() else { return Role::Ordinary };
 
-/// Describes a canary's result, unless it is an acknowledgement. A deferral is a failure too,
-/// because it would use up the message's deliveries.
-pub(super) fn describe_failure(
-    result: &Result<Outcome, Fault>,
-    message: &Message,
-) -> Option<CanaryFailure> {
-    let (error, backtrace) = match result {
-        Ok(Outcome::Ack) => return None,
-        Ok(Outcome::Defer(_)) => ("the handler deferred the message".to_owned(), &[][..]),
-        Ok(Outcome::Reject(rejection)) => {
-            (format!("the handler rejected the message: {}", rejection.description), &[][..])
+        // If the handler commits its own transactions, the host can't undo the work of a failed
+        // canary, so the canary must get no messages. The host normally refuses such a canary. It
+        // exists only briefly, if a reload switches to manual transactions during its trial (T-8).
+        if self.committer.has_manual_transactions() {
+            return Role::Ordinary;
         }
-        Err(fault) => (fault.detail.clone(), fault.frames_to_show()),
-    };
 
-    Some(CanaryFailure {
-        message_id: short_id(message),
-        error: shorten(&error, MAX_ERROR_BYTES),
-        backtrace: backtrace.iter().take(MAX_BACKTRACE_LINES).cloned().collect(),
-    })
+        // Give the canary no more messages while one of its calls waits for a destination that has
+        // never worked. Each further message would commit its transaction, and then become a dead
+        // letter if the destination still fails.
+        if canary.accepts(message) && !self.committer.is_canary_waiting() {
+            Role::Canary(canary)
+        } else {
+            Role::Baseline(canary) // the active version runs, and the canary is compared with it
+        }
+    }
+
+    pub(super) fn version_for(&self, role: &Role) -> Arc<dyn Version> {
+        match role {
+            Role::Canary(canary) => canary.version.clone(),
+            Role::Baseline(_) | Role::Ordinary => self.handler.version(),
+        }
+    }
+
+    /// Calls a canary and scores it. If the canary doesn't acknowledge, calls the active version
+    /// too, and returns that second result.
+    pub(super) async fn run_canary(
+        &self,
+        canary: &RunningCanary,
+        prepared: PreparedCall,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<CallEnd, Recalled> {
+        let (score, message) = (&canary.recorder, attempt.incoming.message);
+        let began_in_outage = score.is_active_failing();
+        let follows_failed_batch = attempt.failed_batch.is_some();
+
+        let call = match self.run(prepared, attempt).await? {
+            CallEnd::Finished(call) => call,
+            // The active version can't take over, because it would repeat the transaction.
+            CallEnd::Unpublished(why) => {
+                score.record_failure(describe_unpublished(&why, message));
+                return Ok(CallEnd::Unpublished(why));
+            }
+            // It can't take over here either, because it would repeat the HTTP write.
+            CallEnd::Unrepeatable(call) => {
+                if let Some(failure) = describe_failure(&call.report.result, message) {
+                    score.record_failure(failure);
+                }
+                return Ok(CallEnd::Unrepeatable(call));
+            }
+            // These endings aren't scored here, because the canary may not be their cause. After a
+            // failed batch, the canary gets the message again, in a separate call. Any other repeat
+            // goes to the active version.
+            end @ (CallEnd::Interrupted(..)
+            | CallEnd::Aborted(_)
+            | CallEnd::NotStarted(_)
+            | CallEnd::BatchFailed(_)
+            | CallEnd::NoCall(_)) => {
+                return Ok(end);
+            }
+        };
+
+        let Some(failure) = describe_failure(&call.report.result, message) else {
+            // A success after a failed batch doesn't count. Otherwise, the messages of one failed
+            // batch could be enough to promote the canary.
+            if !follows_failed_batch {
+                score.record_success();
+            }
+            return Ok(CallEnd::Finished(call));
+        };
+        let fault = call.fault().map(|fault| fault.kind);
+        self.recorder.retry_after_canary(&attempt.record, &failure, fault);
+
+        // Blame the canary only if the active version acknowledges this message. Even that proves
+        // nothing if the active version was failing on other messages during the canary's call: an
+        // outage may have hit both versions, and ended between the two calls.
+        let is_excused = began_in_outage
+            || score.is_active_failing()
+            || fault.is_some_and(|kind| kind.is_host_fault());
+
+        let second = self.run_after_canary(attempt).await;
+        let is_handled = second.as_ref().is_ok_and(CallEnd::is_ack);
+        score.record_active(is_handled);
+
+        if is_handled && !is_excused {
+            score.record_failure(failure);
+        } else {
+            score.record_inconclusive();
+        }
+        second
+    }
+
+    /// Calls the active version with a message that the canary didn't acknowledge. This second call
+    /// is treated as part of the canary's call: it keeps the slot, and only an abort or a lost
+    /// lease stops it. But the rate limits count it separately, because they protect the services
+    /// that both versions call.
+    async fn run_after_canary(&self, attempt: &mut Attempt<'_>) -> Result<CallEnd, Recalled> {
+        let Attempt { record, waiter: Waiter { recall, slot }, .. } = attempt;
+        let prepared = async {
+            // If the canary's call was a batch, the batch had the permits, so the message needs its
+            // own now.
+            self.limits.acquire(slot).await;
+            let permits = self.limits.wait_to_call(slot).await;
+            self.acquire_instance(permits, slot, record).await
+        };
+
+        match recall.run(Until::Abort, prepared).await? {
+            Ok(prepared) => self.run(prepared, attempt).await,
+            Err(why) => Ok(CallEnd::NoCall(why)),
+        }
+    }
 }

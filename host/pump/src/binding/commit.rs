@@ -23,7 +23,7 @@ use tokio_util::task::TaskTracker;
 
 use super::attempt::Attempt;
 use super::call_end::{CallEnd, Ending};
-use super::canary::{MAX_NEW_DESTINATION_RETRIES, add_canary_prefix, strip_canary_prefix};
+use super::canary_prefix::{add_canary_prefix, strip_canary_prefix};
 use super::database::HandlerDatabase;
 use super::deduplicate;
 use super::publisher::{PublishFailure, Publisher};
@@ -39,6 +39,9 @@ use crate::record::Recorder;
 use crate::record::attempt::TimedReport;
 use crate::settings::{BindingSettings, Subscription};
 use crate::waiter::{GRACE, Recall, Recalled, Until};
+
+/// How many times a canary's message is sent again to a destination that has never worked.
+const MAX_NEW_DESTINATION_RETRIES: u32 = 5;
 
 const PUBLISH_BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(100),

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use pumphouse_contract::canary::CanaryFailure;
 use tokio::time::Instant;
 
-use super::canary::Role;
+use super::role::Role;
 
 /// The status shows a problem after this many failed batches in a row. A single failure may be due
 /// to a short outage.
