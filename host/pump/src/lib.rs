@@ -21,8 +21,13 @@
 //!    of keys, asks the bindings, and settles.
 //! 3. `handle` in `binding/mod.rs` skips duplicates, calls the handler and decides.
 //!
-//! On the way, the handler's outcome or fault becomes the binding's `Decision`, which applies the
-//! retry policy. That becomes the `Action` for the broker: remove the message, or release it.
+//! On the way back, a result has three forms:
+//!
+//! 1. A `CallEnd` has the handler's outcome or fault, and says how the commit and the publishing
+//!    went. From it, `repeat_after` in `binding/repeat.rs` says whether the handler is called again
+//!    within this delivery.
+//! 2. If not, the retry policy makes it a `Decision`: ack, release or reject.
+//! 3. That becomes the `Action` for the broker: remove the message, or release it.
 //!
 //! # Words
 //!

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::TextError;
 use crate::future::BoxFuture;
+use crate::outcome::{Fault, FaultKind};
 use crate::scopes::Scopes;
 use crate::store::IdHash;
 
@@ -294,6 +295,15 @@ pub enum Interruption {
     Outage(String),
     /// The server's disk is full or broken. [`Database::check`] may pass nevertheless.
     Disk(String),
+}
+
+impl Interruption {
+    /// The fault of a call that this has ended. It is the host's, because the handler isn't to blame.
+    #[must_use]
+    pub fn to_fault(&self) -> Fault {
+        let (Self::Conflict(why) | Self::Outage(why) | Self::Disk(why)) = self;
+        Fault::new(FaultKind::Host, format!("the transaction was interrupted: {why}"))
+    }
 }
 
 /// Why a commit failed.

@@ -1,7 +1,7 @@
 //! The state of an attempt.
 //!
-//! An attempt usually makes one call. It makes none for a duplicate. It repeats its call in some
-//! cases, for example if the host has aborted the call, or a conflict has ended its transaction.
+//! An attempt usually makes one call. It makes none for a duplicate, and `repeat.rs` says when it
+//! makes several.
 //!
 //! A message's mark is kept in the handler's database if there is one, and otherwise in the store.
 
@@ -11,6 +11,7 @@ use pumphouse_contract::store::KeyLock;
 use tokio::sync::OwnedMutexGuard;
 
 use super::failed_batch::FailedBatch;
+use super::repeat::{Facts, Repeat};
 use super::store::HeldKey;
 use crate::incoming::Incoming;
 use crate::lanes::Place;
@@ -46,14 +47,8 @@ pub(crate) struct Attempt<'a> {
     /// Whether the store has outgoing messages of this message (see `unsent.rs`).
     pub(super) has_unsent: bool,
 
-    /// How many of its transactions have ended in a conflict.
-    pub(super) conflicts: u8,
-    /// How many of its transactions an outage has cut off.
-    pub(super) outages: u8,
-    /// How many of its calls were repeated, because the host had aborted them.
-    pub(super) aborts: u8,
-    /// How many of its calls were repeated, because the handler's instances didn't start.
-    pub(super) failed_starts: u8,
+    /// Its earlier repeats of the call, except those after a hold.
+    pub(super) repeats: Vec<Repeat>,
     /// Describes the last outage. The subscription's status has a `Weak` reference to the text, so
     /// it shows the problem until this `Arc` is dropped.
     pub(super) transaction_problem: Option<Arc<String>>,
@@ -72,12 +67,25 @@ impl<'a> Attempt<'a> {
             may_join_batch: incoming.may_be_first_delivery(),
             failed_batch: None,
             has_unsent: false,
-            conflicts: 0,
-            outages: 0,
-            aborts: 0,
-            failed_starts: 0,
+            repeats: Vec::new(),
             transaction_problem: None,
         }
+    }
+
+    /// The facts that the attempt itself knows.
+    pub(super) fn facts(&self) -> Facts<'_> {
+        Facts {
+            earlier: &self.repeats,
+            is_redriven: self.incoming.is_redriven(),
+            has_committed: self.record.has_committed,
+            ..Facts::default()
+        }
+    }
+
+    /// Frees the deduplication key before a long wait.
+    pub(super) fn free_key(&mut self) {
+        self.key_lock = None;
+        self.unblock_duplicates();
     }
 
     /// Lets the next duplicate begin its transaction. Call it when this attempt's transaction has

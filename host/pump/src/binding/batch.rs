@@ -14,16 +14,16 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use pumphouse_contract::batch::{BatchSettings, MAX_BATCH_BYTES};
 use pumphouse_contract::ports::{
-    Batch, DeliveryResult, Event, Interruption, Invocation, Mark, ProcessSpan, SpanSubject, Version,
+    Batch, DeliveryResult, Event, Invocation, Mark, ProcessSpan, SpanSubject, Version,
 };
-use pumphouse_contract::{Fault, FaultKind, Message};
+use pumphouse_contract::{Fault, Message, Outcome};
 use tokio::sync::mpsc::error::SendError;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use super::attempt::Attempt;
-use super::call::{Answer, Caller, Executed, PreparedCall, ReadyCall, SharedCall};
-use super::call_end::{Ending, NoCall};
+use super::call::{Caller, PreparedCall, ReadyCall, SharedCall};
+use super::call_end::{CallEnd, Ending, NoCall};
 use super::deduplicate;
 use super::failed_batch::{BatchHealth, FailedBatch};
 use super::role::{Role, describe_failure};
@@ -78,7 +78,7 @@ struct Start {
     version: Arc<dyn Version>,
     role: Role,
     size: usize,
-    answer: oneshot::Receiver<Answer>,
+    answer: oneshot::Receiver<CallEnd>,
 }
 
 impl Batcher {
@@ -295,9 +295,9 @@ impl BatchTask {
         let effects = CallEffects { transaction, outboxes };
         let call = self.caller.execute(instance, batch, effects, &role, span, self.recall(&leases));
         // If the batch is recalled, returning drops `answers`, which wakes the members.
-        let Ok(executed) = call.await else { return };
+        let Ok(end) = call.await else { return };
 
-        let fault = if size > 1 { find_batch_fault(&executed) } else { None };
+        let fault = if size > 1 { find_batch_fault(&end) } else { None };
         if let Some(span) = batch_span.get() {
             let fault = fault.as_ref().map(|fault| fault.kind);
             span.end(DeliveryResult::Batch { fault, version: version.digest() });
@@ -305,13 +305,13 @@ impl BatchTask {
         let has_failed = fault.is_some();
         self.caller.recorder.observer.record(Event::BatchEnded { messages: size, has_failed });
 
-        let Executed { mut report, took, ending } = executed;
-        let mut failed_batch = None;
+        let CallEnd { call: TimedReport { mut report, took }, mut ending } = end;
         if let Some(fault) = fault {
             if matches!(ending, Ending::Aborted) {
                 self.caller.recorder.observer.record(Event::CallAborted);
             }
-            failed_batch = self.report_failure(&fault, size, &first, role, &*version);
+            ending =
+                Ending::BatchFailed(self.report_failure(&fault, size, &first, role, &*version));
             let detail = format!("its batch failed, so it runs alone: {}", fault.detail);
             report.result = Err(Fault::new(fault.kind, detail));
         } else if size > 1 && report.result.is_ok() && !matches!(role, Role::Canary(_)) {
@@ -319,11 +319,7 @@ impl BatchTask {
         }
 
         for (answer, report) in answers.into_iter().zip(report.split(size)) {
-            let call = TimedReport { report, took };
-            _ = answer.send(match has_failed {
-                true => Answer::BatchFailed(call, failed_batch.clone()),
-                false => Answer::Valid(call, ending.clone()),
-            });
+            _ = answer.send(CallEnd { call: TimedReport { report, took }, ending: ending.clone() });
         }
     }
 
@@ -408,13 +404,11 @@ fn leases_of(members: &[Member]) -> Vec<Arc<LeasedDelivery>> {
 }
 
 /// The fault that invalidates the outcomes of a batch. `None` if they are valid.
-fn find_batch_fault(Executed { report, ending, .. }: &Executed) -> Option<Fault> {
+fn find_batch_fault(CallEnd { call, ending }: &CallEnd<Vec<Outcome>>) -> Option<Fault> {
     match ending {
-        Ending::Interrupted(
-            Interruption::Conflict(why) | Interruption::Outage(why) | Interruption::Disk(why),
-        ) => Some(Fault::new(FaultKind::Host, format!("the transaction was interrupted: {why}"))),
-        Ending::Finished { .. } | Ending::Aborted => report.result.as_ref().err().cloned(),
+        Ending::Interrupted(cause) => Some(cause.to_fault()),
         // No message may run again, because nobody knows which one has made the HTTP write.
         Ending::Unrepeatable => None,
+        _ => call.report.result.as_ref().err().cloned(),
     }
 }

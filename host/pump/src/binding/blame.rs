@@ -9,8 +9,8 @@ use std::collections::VecDeque;
 
 use pumphouse_contract::store::IdHash;
 
-/// How many times one delivery is tried again after an outage interrupted its transaction.
-pub(super) const MAX_OUTAGES: u8 = 6;
+use super::repeat::MAX_OUTAGES;
+
 /// If the database passes a health check right after a message's transaction has failed, the
 /// message is probably the cause. This many such failures are excused, because a failover can cause
 /// two of them: the old server turns read-only, and then closes its connections.

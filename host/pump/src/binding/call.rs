@@ -17,13 +17,13 @@ use pumphouse_contract::copy::{for_handler, is_dead_letter};
 use pumphouse_contract::ports::{
     Batch, Call, Effects, Event, Handler, Invocation, ParentSpan, ProcessSpan,
 };
-use pumphouse_contract::{BatchReport, CallReport, Fault, FaultKind};
+use pumphouse_contract::{CallReport, Fault, FaultKind, Outcome};
 use tokio::sync::oneshot;
 
 use super::attempt::Attempt;
 use super::call_end::{CallEnd, Ending, NoCall};
 use super::commit::Committer;
-use super::failed_batch::FailedBatch;
+use super::repeat::repeat_after;
 use super::role::Role;
 use super::store::StoreClient;
 use super::undone_commit;
@@ -38,12 +38,6 @@ use crate::record::attempt::{AttemptRecord, TimedReport};
 use crate::record::log::{self, FirstTime};
 use crate::settings::Subscription;
 use crate::waiter::{Recall, Recalled, Until, Waiter};
-
-/// How often the call for one delivery is repeated because the handler's instances fail to start.
-/// The message waits until they start again, so one outage uses only one of these repeats, however
-/// long it lasts. The limit is for a bad message whose own call makes the next start fail, for
-/// example by exceeding a server's limit on logins. That message would otherwise loop forever.
-const MAX_FAILED_STARTS: u8 = 3;
 
 /// A message's call that has everything it needs, and can start immediately.
 pub(super) struct PreparedCall {
@@ -71,23 +65,7 @@ pub(super) struct SharedCall {
     pub(super) outbox: Option<Arc<CallOutbox>>,
     /// Receives this message's part of the result. It closes without a value if the call is
     /// aborted, because of a shutdown or because any message of the batch has lost its lease.
-    pub(super) answer: oneshot::Receiver<Answer>,
-}
-
-/// The result of [`Caller::execute`].
-pub(super) struct Executed {
-    pub(super) report: BatchReport,
-    pub(super) took: Duration,
-    pub(super) ending: Ending,
-}
-
-/// The result of a call for one of its messages.
-pub(super) enum Answer {
-    /// The call's result counts for this message.
-    Valid(TimedReport, Ending),
-    /// The batch has failed, so the message needs a separate call. If that succeeds, the message
-    /// reports it to the [`FailedBatch`].
-    BatchFailed(TimedReport, Option<Arc<FailedBatch>>),
+    pub(super) answer: oneshot::Receiver<CallEnd>,
 }
 
 impl PreparedCall {
@@ -195,12 +173,13 @@ impl Caller {
         Ok(PreparedCall { role, kind: CallKind::Alone(ReadyCall { instance, transaction }) })
     }
 
-    /// Calls the handler, commits and publishes.
+    /// Calls the handler, commits and publishes. The inner error says why the active version
+    /// couldn't take a message that a canary has failed.
     pub(super) async fn call(
         &self,
         prepared: PreparedCall,
         attempt: &mut Attempt<'_>,
-    ) -> Result<CallEnd, Recalled> {
+    ) -> Result<Result<CallEnd, NoCall>, Recalled> {
         self.recorder.observer.record(Event::CallStarted);
         let role = prepared.role.clone();
         let follows_failed_batch = attempt.failed_batch.is_some();
@@ -208,26 +187,29 @@ impl Caller {
         attempt.record.unfinished_call_since = Some(self.subscription.clock.mono());
         let end = match &role {
             Role::Canary(canary) => Box::pin(self.run_canary(canary, prepared, attempt)).await?,
-            Role::Baseline(_) | Role::Ordinary => self.run(prepared, attempt).await?,
+            Role::Baseline(_) | Role::Ordinary => Ok(self.run(prepared, attempt).await?),
         };
         attempt.record.unfinished_call_since = None;
 
-        let CallEnd::Finished(call) = &end else { return Ok(end) };
+        let mut end = match end {
+            Ok(end) if end.is_finished() => end,
+            other => return Ok(other),
+        };
         // Record whether the active version works, for comparison with the canary. After a failed
         // batch, don't record the separate calls of its messages. Their successes would hide that
         // the active version fails on batches.
         if let Role::Baseline(canary) = role
             && !follows_failed_batch
         {
-            canary.recorder.record_active(call.is_ack());
+            canary.recorder.record_active(end.is_ack());
         }
 
-        match end {
-            CallEnd::Finished(call) if call.fault().is_some_and(|it| !it.kind.is_host_fault()) => {
-                Ok(Box::pin(self.examine_fault(call, attempt)).await)
-            }
-            end => Ok(end),
+        if end.call.fault().is_some_and(|it| !it.kind.is_host_fault())
+            && Box::pin(self.has_failed_to_start(attempt)).await
+        {
+            end.ending = Ending::NotStarted;
         }
+        Ok(Ok(end))
     }
 
     /// Runs one call of one version. If the handler acknowledges, commits its transaction and
@@ -237,38 +219,25 @@ impl Caller {
         PreparedCall { role, kind }: PreparedCall,
         attempt: &mut Attempt<'_>,
     ) -> Result<CallEnd, Recalled> {
-        let (answer, outbox) = match kind {
+        let (mut end, outbox) = match kind {
             CallKind::Alone(ready) => self.run_alone(ready, &role, attempt).await?,
             CallKind::Shared(shared) => Box::pin(wait_for_answer(shared, attempt)).await?,
         };
 
-        let call = match answer {
-            Answer::Valid(call, Ending::Finished { has_committed }) => {
-                attempt.record.has_committed |= has_committed && call.is_ack();
-                call
-            }
-            Answer::Valid(call, Ending::Interrupted(cause)) => {
-                return Ok(CallEnd::Interrupted(call, cause));
-            }
-            Answer::Valid(call, Ending::Aborted) => return Ok(CallEnd::Aborted(call)),
-            Answer::Valid(call, Ending::Unrepeatable) => return Ok(CallEnd::Unrepeatable(call)),
-            Answer::BatchFailed(call, batch) => {
-                attempt.failed_batch = batch;
-                return Ok(CallEnd::BatchFailed(call));
-            }
-        };
+        let Ending::Finished { has_committed } = end.ending else { return Ok(end) };
+        attempt.record.has_committed |= has_committed && end.is_ack();
 
         if let Some(batch) = attempt.failed_batch.take()
-            && call.is_ack()
+            && end.is_ack()
             && attempt.record.version.as_ref().is_some_and(|it| it.digest() == batch.digest)
         {
             batch.record_message_ack();
         }
-        if !call.is_ack() || !self.committer.has_grants() {
-            return Ok(CallEnd::Finished(call));
+        if end.is_ack() && self.committer.has_grants() {
+            let is_canary = matches!(role, Role::Canary(_));
+            Box::pin(self.committer.publish_outbox(outbox, &mut end, is_canary, attempt)).await?;
         }
-        let is_canary = matches!(role, Role::Canary(_));
-        Box::pin(self.committer.publish_outbox(outbox, call, is_canary, attempt)).await
+        Ok(end)
     }
 
     /// Makes a call with only this message. Also returns the message's outbox.
@@ -277,7 +246,7 @@ impl Caller {
         ReadyCall { instance, transaction }: ReadyCall,
         role: &Role,
         attempt: &mut Attempt<'_>,
-    ) -> Result<(Answer, Option<Arc<CallOutbox>>), Recalled> {
+    ) -> Result<(CallEnd, Option<Arc<CallOutbox>>), Recalled> {
         attempt.record.batch_size = 1;
         let (invocation, outbox) = self.describe(&mut attempt.record);
         let effects = CallEffects { transaction, outboxes: Vec::from_iter(outbox.clone()) };
@@ -285,8 +254,8 @@ impl Caller {
 
         let call =
             self.execute(instance, invocation.into(), effects, role, span, attempt.waiter.recall);
-        let Executed { report, took, ending } = call.await?;
-        Ok((Answer::Valid(TimedReport { report: report.into_only(), took }, ending), outbox))
+        let CallEnd { call: TimedReport { report, took }, ending } = call.await?;
+        Ok((CallEnd { call: TimedReport { report: report.into_only(), took }, ending }, outbox))
     }
 
     /// Calls the handler with a batch, starts the hold that it asks for, and ends the transaction.
@@ -299,7 +268,7 @@ impl Caller {
         role: &Role,
         span: Option<Arc<dyn ProcessSpan>>,
         recall: Recall<'_>,
-    ) -> Result<Executed, Recalled> {
+    ) -> Result<CallEnd<Vec<Outcome>>, Recalled> {
         let (clock, is_canary) = (&self.subscription.clock, matches!(role, Role::Canary(_)));
         let span = span.map(|span| span as Arc<dyn ParentSpan>);
         effects.lend_to(&mut batch, span.as_ref());
@@ -335,7 +304,7 @@ impl Caller {
         if report.has_write_after_commit && !self.committer.repeats_writes() {
             undone_commit::prevent_repeat(&mut report, &mut ending, is_canary);
         }
-        Ok(Executed { report, took, ending })
+        Ok(CallEnd { call: TimedReport { report, took }, ending })
     }
 
     fn start_hold(&self, hold: Duration) {
@@ -345,21 +314,13 @@ impl Caller {
         }
     }
 
-    /// Checks whether a call has failed only because the handler's instances don't start at all. If
-    /// so, returns `NotStarted`, and the message is tried again later. A redriven dead letter skips
-    /// the check, because a failed redrive loses nothing: the dead letter stays in its destination.
-    async fn examine_fault(&self, call: TimedReport, attempt: &mut Attempt<'_>) -> CallEnd {
-        if let Some(version) = attempt.record.version.clone()
-            && !attempt.incoming.is_redriven()
-            && !attempt.record.has_committed
-            && attempt.failed_starts < MAX_FAILED_STARTS
+    /// Whether a call has failed only because the handler's instances don't start at all. Finding
+    /// out starts an instance, so it is skipped if the call wouldn't be repeated anyway.
+    async fn has_failed_to_start(&self, attempt: &mut Attempt<'_>) -> bool {
+        let Some(version) = attempt.record.version.clone() else { return false };
+        repeat_after(&Ending::NotStarted, &attempt.facts()).is_some()
             // If the check is cancelled, the fault counts as usual.
             && attempt.waiter.work(version.fails_to_start()).await.unwrap_or(false)
-        {
-            attempt.failed_starts += 1;
-            return CallEnd::NotStarted(call);
-        }
-        CallEnd::Finished(call)
     }
 
     /// Prepares a message for a call, and starts its span. Returns the message as the handler gets
@@ -411,7 +372,7 @@ impl Caller {
 async fn wait_for_answer(
     SharedCall { size, outbox, answer }: SharedCall,
     attempt: &mut Attempt<'_>,
-) -> Result<(Answer, Option<Arc<CallOutbox>>), Recalled> {
+) -> Result<(CallEnd, Option<Arc<CallOutbox>>), Recalled> {
     attempt.record.batch_size = size;
     if let Ok(answer) = answer.await {
         return Ok((answer, outbox));
@@ -423,5 +384,6 @@ async fn wait_for_answer(
     attempt.waiter.recall.check_for_abort().await?;
     let detail = "its batch was aborted, because the lease of another message ended";
     let report = CallReport::fault(Fault::new(FaultKind::Host, detail));
-    Ok((Answer::BatchFailed(TimedReport { report, took: Duration::ZERO }, None), None))
+    let call = TimedReport { report, took: Duration::ZERO };
+    Ok((CallEnd { call, ending: Ending::BatchFailed(None) }, None))
 }

@@ -1,45 +1,50 @@
 //! The ways in which a handler's call can end. They determine what happens to the message, and how
 //! a canary is scored.
 
-use pumphouse_contract::ports::{Interruption, StoredMark};
-use pumphouse_contract::{Reason, RejectionCause, TextError};
+use std::sync::Arc;
 
+use pumphouse_contract::ports::{Interruption, StoredMark};
+use pumphouse_contract::{Outcome, Reason, RejectionCause, TextError};
+
+use super::failed_batch::FailedBatch;
 use crate::record::attempt::TimedReport;
 
+/// A call's report, and how the call has ended. `T` is the outcome of one message, or a list with
+/// those of a batch.
+pub(super) struct CallEnd<T = Outcome> {
+    pub(super) call: TimedReport<T>,
+    pub(super) ending: Ending,
+}
+
 /// How a call has ended, including its commit and its publishing.
-pub(super) enum CallEnd {
-    /// The handler has answered or failed. If the report says `ack`, the transaction is committed
-    /// and the messages are published.
-    Finished(TimedReport),
+#[derive(Clone)]
+pub(super) enum Ending {
+    /// The handler has answered or failed, and that counts.
+    Finished { has_committed: bool },
     /// A conflict or an outage has ended the transaction, so the handler's answer doesn't count.
-    Interrupted(TimedReport, Interruption),
+    Interrupted(Interruption),
     /// The host has aborted the call or its publishing, because the tenant lacked memory or
     /// connections.
-    Aborted(TimedReport),
+    Aborted,
     /// The call has failed, but the message isn't to blame, because the handler's instances fail to
     /// start even without a message.
-    NotStarted(TimedReport),
-    /// The call had several messages and failed as a whole. Each message now needs a separate call
-    /// (B-3, B-4).
-    BatchFailed(TimedReport),
+    NotStarted,
+    /// The call had several messages and failed as a whole (B-3, B-4).
+    BatchFailed(Option<Arc<FailedBatch>>),
     /// The transaction is committed, but its messages can't be published, for this reason.
     Unpublished(TextError),
     /// The call has failed, and another one could repeat an HTTP write (T-9).
-    Unrepeatable(TimedReport),
-    NoCall(NoCall),
+    Unrepeatable,
 }
 
-/// How a call and its commit have ended, before anything is published. It is the same for all
-/// messages of a batch.
-#[derive(Clone)]
-pub(super) enum Ending {
-    /// The handler has answered or failed.
-    Finished {
-        has_committed: bool,
-    },
-    Interrupted(Interruption),
-    Aborted,
-    Unrepeatable,
+impl CallEnd {
+    pub(super) fn is_finished(&self) -> bool {
+        matches!(self.ending, Ending::Finished { .. })
+    }
+
+    pub(super) fn is_ack(&self) -> bool {
+        self.is_finished() && self.call.is_ack()
+    }
 }
 
 /// Why a call didn't start.
@@ -59,22 +64,4 @@ pub(super) enum NoCall {
     /// Hosts have died too often during calls for this message, so it is rejected (see
     /// `crash_guard.rs`).
     CrashesHosts(Reason, RejectionCause),
-}
-
-impl CallEnd {
-    /// Whether the message may join a batch if this delivery needs another call. For example, it
-    /// may after a hold, but not after a failed batch.
-    pub(super) fn allows_another_batch(&self) -> bool {
-        !matches!(
-            self,
-            Self::BatchFailed(_)
-                | Self::Interrupted(..)
-                | Self::Aborted(_)
-                | Self::NoCall(NoCall::LeftBatch)
-        )
-    }
-
-    pub(super) fn is_ack(&self) -> bool {
-        matches!(self, Self::Finished(call) if call.is_ack())
-    }
 }

@@ -8,7 +8,7 @@ use pumphouse_contract::ports::{RunningCanary, Version};
 
 use super::attempt::Attempt;
 use super::call::{Caller, PreparedCall};
-use super::call_end::CallEnd;
+use super::call_end::{CallEnd, Ending, NoCall};
 use super::role::{Role, describe_failure, describe_unpublished};
 use crate::record::attempt::AttemptRecord;
 use crate::waiter::{Recalled, Until, Waiter};
@@ -55,46 +55,47 @@ impl Caller {
         canary: &RunningCanary,
         prepared: PreparedCall,
         attempt: &mut Attempt<'_>,
-    ) -> Result<CallEnd, Recalled> {
+    ) -> Result<Result<CallEnd, NoCall>, Recalled> {
         let (score, message) = (&canary.recorder, attempt.incoming.message);
         let began_in_outage = score.is_active_failing();
         let follows_failed_batch = attempt.failed_batch.is_some();
 
-        let call = match self.run(prepared, attempt).await? {
-            CallEnd::Finished(call) => call,
+        let end = self.run(prepared, attempt).await?;
+        let failure = describe_failure(&end.call.report.result, message);
+        match &end.ending {
+            Ending::Finished { .. } => {}
             // The active version can't take over, because it would repeat the transaction.
-            CallEnd::Unpublished(why) => {
-                score.record_failure(describe_unpublished(&why, message));
-                return Ok(CallEnd::Unpublished(why));
+            Ending::Unpublished(why) => {
+                score.record_failure(describe_unpublished(why, message));
+                return Ok(Ok(end));
             }
             // It can't take over here either, because it would repeat the HTTP write.
-            CallEnd::Unrepeatable(call) => {
-                if let Some(failure) = describe_failure(&call.report.result, message) {
+            Ending::Unrepeatable => {
+                if let Some(failure) = failure {
                     score.record_failure(failure);
                 }
-                return Ok(CallEnd::Unrepeatable(call));
+                return Ok(Ok(end));
             }
             // These endings aren't scored here, because the canary may not be their cause. After a
             // failed batch, the canary gets the message again, in a separate call. Any other repeat
             // goes to the active version.
-            end @ (CallEnd::Interrupted(..)
-            | CallEnd::Aborted(_)
-            | CallEnd::NotStarted(_)
-            | CallEnd::BatchFailed(_)
-            | CallEnd::NoCall(_)) => {
-                return Ok(end);
+            Ending::Interrupted(_)
+            | Ending::Aborted
+            | Ending::NotStarted
+            | Ending::BatchFailed(_) => {
+                return Ok(Ok(end));
             }
-        };
+        }
 
-        let Some(failure) = describe_failure(&call.report.result, message) else {
+        let Some(failure) = failure else {
             // A success after a failed batch doesn't count. Otherwise, the messages of one failed
             // batch could be enough to promote the canary.
             if !follows_failed_batch {
                 score.record_success();
             }
-            return Ok(CallEnd::Finished(call));
+            return Ok(Ok(end));
         };
-        let fault = call.fault().map(|fault| fault.kind);
+        let fault = end.call.fault().map(|fault| fault.kind);
         self.recorder.retry_after_canary(&attempt.record, &failure, fault);
 
         // Blame the canary only if the active version acknowledges this message. Even that proves
@@ -105,7 +106,7 @@ impl Caller {
             || fault.is_some_and(|kind| kind.is_host_fault());
 
         let second = self.run_after_canary(attempt).await;
-        let is_handled = second.as_ref().is_ok_and(CallEnd::is_ack);
+        let is_handled = matches!(&second, Ok(Ok(end)) if end.is_ack());
         score.record_active(is_handled);
 
         if is_handled && !is_excused {
@@ -120,7 +121,10 @@ impl Caller {
     /// is treated as part of the canary's call: it keeps the slot, and only an abort or a lost
     /// lease stops it. But the rate limits count it separately, because they protect the services
     /// that both versions call.
-    async fn run_after_canary(&self, attempt: &mut Attempt<'_>) -> Result<CallEnd, Recalled> {
+    async fn run_after_canary(
+        &self,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<Result<CallEnd, NoCall>, Recalled> {
         let Attempt { record, waiter: Waiter { recall, slot }, .. } = attempt;
         let prepared = async {
             // If the canary's call was a batch, the batch had the permits, so the message needs its
@@ -131,8 +135,8 @@ impl Caller {
         };
 
         match recall.run(Until::Abort, prepared).await? {
-            Ok(prepared) => self.run(prepared, attempt).await,
-            Err(why) => Ok(CallEnd::NoCall(why)),
+            Ok(prepared) => self.run(prepared, attempt).await.map(Ok),
+            Err(why) => Ok(Err(why)),
         }
     }
 }

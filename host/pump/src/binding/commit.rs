@@ -36,7 +36,6 @@ use crate::health::Health;
 use crate::incoming::{Incoming, random_jitter};
 use crate::outbox::{self, AddressedMessage, CallOutbox};
 use crate::record::Recorder;
-use crate::record::attempt::TimedReport;
 use crate::settings::{BindingSettings, Subscription};
 use crate::waiter::{GRACE, Recall, Recalled, Until};
 
@@ -163,14 +162,15 @@ impl Committer {
         Ok(Ending::Finished { has_committed: false })
     }
 
-    /// Publishes the outbox of a message that the handler has acknowledged (P-1).
+    /// Publishes the outbox of a message that the handler has acknowledged (P-1). Changes `end`
+    /// if that fails.
     pub(super) async fn publish_outbox(
         &self,
         outbox: Option<Arc<CallOutbox>>,
-        mut call: TimedReport,
+        end: &mut CallEnd,
         is_canary: bool,
         attempt: &mut Attempt<'_>,
-    ) -> Result<CallEnd, Recalled> {
+    ) -> Result<(), Recalled> {
         let messages = match &outbox {
             Some(outbox) => self.take_messages(outbox, attempt).await?,
             None => Vec::new(),
@@ -183,15 +183,14 @@ impl Committer {
         match unless_aborted(abortable, self.publish(messages, is_canary, attempt)).await {
             Ok(published) => match published? {
                 Ok(()) => {}
-                Err(why) if attempt.record.has_committed => return Ok(CallEnd::Unpublished(why)),
-                Err(why) => call.report.result = Err(Fault::new(FaultKind::Error, why.to_string())),
+                Err(why) if attempt.record.has_committed => end.ending = Ending::Unpublished(why),
+                Err(why) => {
+                    end.call.report.result = Err(Fault::new(FaultKind::Error, why.to_string()))
+                }
             },
-            Err(fault) => {
-                call.report.result = Err(fault);
-                return Ok(CallEnd::Aborted(call));
-            }
+            Err(fault) => (end.call.report.result, end.ending) = (Err(fault), Ending::Aborted),
         }
-        Ok(CallEnd::Finished(call))
+        Ok(())
     }
 
     fn has_unmarked_commit(&self, attempt: &Attempt<'_>) -> bool {

@@ -22,7 +22,7 @@ pub(super) fn is_suspect(subscription: &Subscription, incoming: &Incoming<'_>) -
 
 /// Calls the handler with a suspect message, unless it has killed the host too often.
 ///
-/// After [`CallEnd::Finished`], the caller must call [`reset_counter`]. This function leaves that
+/// After a finished call, the caller must call [`reset_counter`]. This function leaves that
 /// to the caller, because the reset blocks while the store is down, and the call's result should be
 /// recorded first.
 pub(super) async fn call_suspect(
@@ -30,7 +30,7 @@ pub(super) async fn call_suspect(
     client: &StoreClient,
     caller: &Caller,
     attempt: &mut Attempt<'_>,
-) -> Result<CallEnd, Recalled> {
+) -> Result<Result<CallEnd, NoCall>, Recalled> {
     let (store, incoming) = (&*guard.store, attempt.incoming);
     let name = incoming.message.id.clone();
     let key = Key { kind: KeyKind::Suspect, scope: guard.scope.clone(), name };
@@ -51,9 +51,9 @@ pub(super) async fn call_suspect(
             && database.has_marks()
             && let Err(why) = attempt.waiter.idle(Until::Drain, database.begin(incoming)).await?
         {
-            return Ok(CallEnd::NoCall(why));
+            return Ok(Err(why));
         }
-        return Ok(CallEnd::NoCall(NoCall::CrashesHosts(reason, cause)));
+        return Ok(Err(NoCall::CrashesHosts(reason, cause)));
     }
 
     // A crash leaves an unfinished call for every suspect that was running. Call such messages one
@@ -66,7 +66,7 @@ pub(super) async fn call_suspect(
 
     let prepared = match caller.prepare(attempt).await? {
         Ok(prepared) => prepared,
-        Err(why) => return Ok(CallEnd::NoCall(why)),
+        Err(why) => return Ok(Err(why)),
     };
     if set_counter(unfinished + 1).await != Ok(CommitResult::Stored) {
         drop(prepared);
@@ -76,7 +76,7 @@ pub(super) async fn call_suspect(
             client.wait_and_check(store).await;
         };
         client.before_call(&mut attempt.waiter, undo).await?;
-        return Ok(CallEnd::NoCall(NoCall::LockUnconfirmed));
+        return Ok(Err(NoCall::LockUnconfirmed));
     }
 
     attempt.suspect_lock = suspect_lock; // so that a long wait for a destination can unlock it
@@ -84,7 +84,7 @@ pub(super) async fn call_suspect(
     let end = caller.call(prepared, attempt).await;
 
     // The host has survived, even if the call was aborted or interrupted.
-    if !matches!(end, Ok(CallEnd::Finished(_))) {
+    if !matches!(&end, Ok(Ok(end)) if end.is_finished()) {
         reset_counter(guard, client, attempt).await;
     }
     end

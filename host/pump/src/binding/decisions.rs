@@ -4,131 +4,172 @@ use std::time::Duration;
 
 use pumphouse_contract::decide::COMMITTED_ERROR_PREFIX;
 use pumphouse_contract::hold::should_retry_after_hold;
-use pumphouse_contract::ports::{Event, Interruption};
+use pumphouse_contract::ports::{Event, Interruption, RetryCause};
 use pumphouse_contract::{
     CallReport, Decision, Fault, FaultKind, Reason, RejectionCause, TextError, decide,
 };
 use tokio::time::sleep;
 
-use super::call_end::NoCall;
+use super::call_end::{CallEnd, Ending, NoCall};
 use super::database::HandlerDatabase;
-use super::interruptions::{AfterInterruption, count_interruption};
-use super::{Attempt, Binding, TryResult};
+use super::repeat::{Facts, Repeat, repeat_after};
+use super::{Attempt, Binding};
 use crate::health::OUTAGE_RETRY_DELAY;
 use crate::incoming::random_jitter;
 use crate::record::attempt::TimedReport;
 use crate::waiter::{Recalled, Until};
 
-/// How often one delivery repeats a call that the host has aborted for lack of memory or
-/// connections. After that, the message is released, because another host may have more room.
-const MAX_ABORTS: u8 = 3;
-
 impl Binding {
-    /// Decides after a handler has answered or failed. If the handler has deferred the message and
-    /// asked for a hold, the message isn't to blame. The message then stays in the host, and is
-    /// tried again after the hold.
-    pub(super) fn decide_after_call(
+    /// Returns `None` if the handler must be called again, after waiting for that.
+    pub(super) async fn decide_after_call(
         &self,
-        call: TimedReport,
+        end: CallEnd,
         attempt: &mut Attempt<'_>,
-    ) -> Result<TryResult, Recalled> {
-        let (incoming, policy) = (attempt.incoming, &self.subscription.settings.policy);
-        let allows_retry = |hold: &Duration| {
-            should_retry_after_hold(&call.report.result, *hold, &incoming.info(), policy)
-        };
-        let Some(hold) = call.report.hold.filter(allows_retry) else {
-            return Ok(TryResult::Decided(self.apply_policy(call, attempt)));
-        };
-
-        let deferral = Decision::Release { delay: hold, is_shortened: false };
-        self.recorder.call_ended(&mut attempt.record, call, &deferral);
-        if incoming.is_redriven() {
-            // A redrive doesn't wait for the hold. It fails, and the message stays a dead letter.
-            return Ok(TryResult::Decided(deferral));
+    ) -> Result<Option<Decision>, Recalled> {
+        let mut is_to_blame = false;
+        match &end.ending {
+            Ending::Interrupted(cause) => {
+                is_to_blame = Box::pin(self.examine_interruption(cause, attempt)).await?;
+            }
+            Ending::Aborted => {
+                self.recorder.observer.record(Event::CallAborted);
+                attempt.record.aborted_at_size = Some(end.call.report.usage.memory_peak);
+            }
+            _ => {}
         }
 
-        self.recorder.retry_after_hold(&mut attempt.record, &deferral);
-        // The message keeps no lock during the hold.
-        attempt.key_lock = None;
-        attempt.unblock_duplicates();
-        attempt.waiter.recall.check()?;
-        Ok(TryResult::TryAgain)
+        let (report, policy) = (&end.call.report, &self.subscription.settings.policy);
+        let hold = report.hold.filter(|hold| {
+            should_retry_after_hold(&report.result, *hold, &attempt.incoming.info(), policy)
+        });
+        let has_manual_transactions = self.caller.committer.has_manual_transactions();
+        let facts = Facts { is_to_blame, hold, has_manual_transactions, ..attempt.facts() };
+
+        match repeat_after(&end.ending, &facts) {
+            Some(repeat) => {
+                Box::pin(self.prepare_repeat(repeat, end, attempt)).await.map(|()| None)
+            }
+            None => Ok(Some(self.decide_after_last_call(end, hold, is_to_blame, attempt))),
+        }
     }
 
-    /// Applies the subscription's retry policy to the result of a call.
-    fn apply_policy(&self, call: TimedReport, attempt: &mut Attempt<'_>) -> Decision {
-        let decision = if call.is_ack() {
-            Decision::Ack // a shortcut, because `info` reads the clocks
-        } else {
-            let policy = &self.subscription.settings.policy;
-            decide(&call.report.result, &attempt.incoming.info(), policy, random_jitter())
+    /// Shows an outage in the status, and returns whether the message is to blame for it.
+    async fn examine_interruption(
+        &self,
+        cause: &Interruption,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<bool, Recalled> {
+        let (Some(database), Interruption::Outage(why) | Interruption::Disk(why)) =
+            (self.database(), cause)
+        else {
+            return Ok(false);
+        };
+        attempt.transaction_problem = Some(database.record_interruption(why));
+        attempt.waiter.idle(Until::Abort, database.is_to_blame(attempt.incoming, cause)).await
+    }
+
+    /// Records a call that doesn't count, and waits until the next one may be prepared. That step
+    /// itself waits for the end of a hold, and for room after an abort.
+    async fn prepare_repeat(
+        &self,
+        repeat: Repeat,
+        CallEnd { mut call, ending }: CallEnd,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<(), Recalled> {
+        let delay = repeat.backoff(&attempt.repeats, random_jitter());
+        if !matches!(repeat, Repeat::Hold(_)) {
+            attempt.repeats.push(repeat);
+        }
+        // Only these two causes say nothing about the message or its batch.
+        attempt.may_join_batch &= matches!(repeat, Repeat::Hold(_) | Repeat::FailedStart);
+        match ending {
+            Ending::Interrupted(cause) => call.report.result = Err(cause.to_fault()),
+            Ending::BatchFailed(batch) => attempt.failed_batch = batch,
+            _ => {}
+        }
+
+        let (recorder, record) = (&self.recorder, &mut attempt.record);
+        match repeat {
+            Repeat::Hold(hold) => {
+                let deferral = Decision::Release { delay: hold, is_shortened: false };
+                recorder.call_ended(record, call, &deferral);
+                recorder.retry_after_hold(record, &deferral);
+                attempt.free_key();
+                attempt.waiter.recall.check()
+            }
+            Repeat::Conflict => {
+                recorder.retry(record, call, RetryCause::Conflict, delay);
+                attempt.waiter.idle(Until::Drain, sleep(delay)).await
+            }
+            Repeat::Outage => {
+                recorder.retry(record, call, RetryCause::Outage, delay);
+                attempt.waiter.idle(Until::Drain, sleep(delay)).await
+            }
+            Repeat::Abort => {
+                recorder.retry_after_abort(record, call);
+                Ok(())
+            }
+            Repeat::FailedStart => {
+                recorder.retry(record, call, RetryCause::NotStarted, delay);
+                attempt.free_key();
+                let room = self.settings.handler.wait_for_room();
+                attempt.waiter.idle(Until::PauseOrDrain, room).await.map(drop)
+            }
+            Repeat::FailedBatch => {
+                recorder.retry(record, call, RetryCause::Batch, delay);
+                // Forget the version, so that the separate call counts as a first try and a canary
+                // can get it.
+                record.version = None;
+                Ok(())
+            }
+        }
+    }
+
+    /// Decides after a call that isn't repeated, usually by the subscription's retry policy.
+    fn decide_after_last_call(
+        &self,
+        CallEnd { mut call, ending }: CallEnd,
+        hold: Option<Duration>,
+        is_to_blame: bool,
+        attempt: &mut Attempt<'_>,
+    ) -> Decision {
+        if let Ending::Interrupted(cause) = &ending {
+            call.report.result = Err(fault_after_last_interruption(cause, is_to_blame));
+        }
+
+        let decision = match (ending, hold) {
+            (Ending::Unpublished(why), _) => return self.decide_unpublished(&why, attempt),
+            (Ending::Unrepeatable, _) => {
+                let fault = call.fault().map(|fault| (fault.kind, fault.detail.clone()));
+                let (kind, detail) = fault.unwrap_or((FaultKind::Error, String::new()));
+                Decision::Reject(Reason::DeliveryError, RejectionCause::Fault(kind, detail))
+            }
+            // A redrive that meets a hold fails, whatever the policy says.
+            (Ending::Finished { .. }, Some(delay)) => {
+                Decision::Release { delay, is_shortened: false }
+            }
+            _ if call.is_ack() => Decision::Ack, // a shortcut, because `info` reads the clocks
+            _ => {
+                let policy = &self.subscription.settings.policy;
+                decide(&call.report.result, &attempt.incoming.info(), policy, random_jitter())
+            }
         };
         self.recorder.call_ended(&mut attempt.record, call, &decision);
         decision
     }
 
-    /// Repeats a call whose transaction was interrupted, unless that happens too often (T-3, T-4).
-    pub(super) async fn decide_interrupted(
-        &self,
-        mut call: TimedReport,
-        cause: Interruption,
-        attempt: &mut Attempt<'_>,
-    ) -> Result<TryResult, Recalled> {
-        match count_interruption(&cause, self.database(), attempt).await? {
-            AfterInterruption::RetryIn(delay) => {
-                self.recorder.retry_after_interruption(&mut attempt.record, call, cause, delay);
-                attempt.waiter.idle(Until::Drain, sleep(delay)).await?;
-                Ok(TryResult::TryAgain)
-            }
-            AfterInterruption::Fail(fault) => {
-                call.report.result = Err(fault);
-                Ok(TryResult::Decided(self.apply_policy(call, attempt)))
-            }
-        }
-    }
-
-    /// Repeats a call that the host has aborted for lack of memory or connections, so that the
-    /// shortage doesn't use up one of the message's deliveries. The next call waits until there is
-    /// room for it. A call that may have committed isn't repeated.
-    pub(super) fn decide_aborted(&self, call: TimedReport, attempt: &mut Attempt<'_>) -> TryResult {
-        self.recorder.observer.record(Event::CallAborted);
-        let may_have_committed =
-            attempt.record.has_committed || self.caller.committer.has_manual_transactions();
-        if may_have_committed || attempt.aborts >= MAX_ABORTS {
-            return TryResult::Decided(self.apply_policy(call, attempt));
-        }
-
-        attempt.aborts += 1;
-        self.recorder.retry_after_abort(&mut attempt.record, call);
-        TryResult::TryAgain
-    }
-
-    /// Keeps a message in the host until its handler's instances start again, or the handler is
-    /// replaced. So a handler that can't start doesn't use up the message's `max_deliveries`.
-    pub(super) async fn wait_for_start(
-        &self,
-        call: TimedReport,
-        attempt: &mut Attempt<'_>,
-    ) -> Result<TryResult, Recalled> {
-        self.recorder.retry_after_failed_start(&mut attempt.record, call);
-        // The message keeps no lock meanwhile.
-        attempt.key_lock = None;
-        attempt.unblock_duplicates();
-        attempt.waiter.idle(Until::PauseOrDrain, self.settings.handler.wait_for_room()).await?;
-        Ok(TryResult::TryAgain)
-    }
-
+    /// Returns `None` if the message must start over, after waiting for that.
     pub(super) async fn decide_without_call(
         &self,
         why: NoCall,
         attempt: &mut Attempt<'_>,
-    ) -> Result<TryResult, Recalled> {
+    ) -> Result<Option<Decision>, Recalled> {
         match why {
             // An earlier delivery has committed, but may have been cut off before it published
             // everything. Publish the messages that its mark contains (T-2).
             NoCall::Marked(mark) => {
                 let published = self.caller.committer.publish_stored(mark, attempt).await?;
-                Ok(TryResult::Decided(self.decide_published(published, attempt)))
+                Ok(Some(self.decide_published(published, attempt)))
             }
             // After a long outage, release the message if the broker won't count that, because
             // another host may reach the database. This host receives nothing more until the
@@ -142,23 +183,16 @@ impl Binding {
             }
             NoCall::DatabaseUnavailable => {
                 attempt.waiter.idle(Until::Drain, sleep(OUTAGE_RETRY_DELAY)).await?;
-                Ok(TryResult::TryAgain)
+                Ok(None)
             }
-            NoCall::LockUnconfirmed | NoCall::LeftBatch => Ok(TryResult::TryAgain),
-            NoCall::BatchCancelled => attempt.waiter.recall.check().map(|()| TryResult::TryAgain),
-            NoCall::CrashesHosts(reason, cause) => {
-                Ok(TryResult::Decided(Decision::Reject(reason, cause)))
+            NoCall::LockUnconfirmed => Ok(None),
+            NoCall::LeftBatch => {
+                attempt.may_join_batch = false;
+                Ok(None)
             }
+            NoCall::BatchCancelled => attempt.waiter.recall.check().map(|()| None),
+            NoCall::CrashesHosts(reason, cause) => Ok(Some(Decision::Reject(reason, cause))),
         }
-    }
-
-    /// Rejects a message after a fault, whatever the retry policy says.
-    pub(super) fn reject_fault(&self, call: TimedReport, attempt: &mut Attempt<'_>) -> Decision {
-        let fault = call.fault().map(|fault| (fault.kind, fault.detail.clone()));
-        let (kind, detail) = fault.unwrap_or((FaultKind::Error, String::new()));
-        let decision = Decision::Reject(Reason::DeliveryError, RejectionCause::Fault(kind, detail));
-        self.recorder.call_ended(&mut attempt.record, call, &decision);
-        decision
     }
 
     /// Decides after an earlier call's messages were published again.
@@ -172,11 +206,7 @@ impl Binding {
 
     /// Decides what happens to a message if its transaction is committed, but the outgoing messages
     /// can't be published (T-6).
-    pub(super) fn decide_unpublished(
-        &self,
-        why: &TextError,
-        attempt: &mut Attempt<'_>,
-    ) -> Decision {
+    fn decide_unpublished(&self, why: &TextError, attempt: &mut Attempt<'_>) -> Decision {
         let (kind, reason) = (FaultKind::Host, Reason::DeliveryError);
         let (detail, cause) = if attempt.record.mark_may_be_of_other_message {
             let detail = format!(
@@ -205,4 +235,21 @@ impl Binding {
         self.recorder.call_ended(&mut attempt.record, call, &decision);
         decision
     }
+}
+
+fn fault_after_last_interruption(cause: &Interruption, is_to_blame: bool) -> Fault {
+    let (kind, what, why) = match cause {
+        Interruption::Conflict(why) => {
+            (FaultKind::Error, "the transaction keeps conflicting with others", why)
+        }
+        Interruption::Outage(why) | Interruption::Disk(why) if is_to_blame => {
+            (FaultKind::Error, "the transaction keeps failing although the database works", why)
+        }
+        // Blame the host, because that kind of fault never makes the message a dead letter. It must
+        // not become one: its last commit may have succeeded, with only the answer lost.
+        Interruption::Outage(why) | Interruption::Disk(why) => {
+            (FaultKind::Host, "the database keeps failing during the transaction", why)
+        }
+    };
+    Fault::new(kind, format!("{what}: {why}"))
 }

@@ -25,8 +25,8 @@ mod database;
 mod decisions;
 mod deduplicate;
 mod failed_batch;
-mod interruptions;
 mod publisher;
+mod repeat;
 mod role;
 mod store;
 pub(crate) mod undone_commit;
@@ -40,7 +40,7 @@ use pumphouse_contract::{Admission, Decision, admit};
 pub(crate) use self::attempt::Attempt;
 use self::batch::Batcher;
 use self::call::{Caller, PreparedCall};
-use self::call_end::{CallEnd, NoCall};
+use self::call_end::NoCall;
 use self::commit::Committer;
 use self::database::{FoundMark, HandlerDatabase};
 use self::store::StoreClient;
@@ -52,13 +52,6 @@ use crate::record::Recorder;
 use crate::record::log::{self, FirstTime};
 use crate::settings::{BindingSettings, Subscription};
 use crate::waiter::{Recalled, Until, Waiter};
-
-#[derive(PartialEq, Eq)]
-enum TryResult {
-    Decided(Decision),
-    /// The message stays in the host, so the next try doesn't count as a delivery.
-    TryAgain,
-}
 
 #[derive(PartialEq, Eq)]
 enum KeyStatus {
@@ -85,8 +78,8 @@ impl Binding {
 
         let result = loop {
             match self.try_once(attempt).await {
-                Ok(TryResult::Decided(decision)) => break Ok(decision),
-                Ok(TryResult::TryAgain) => attempt.key_lock = None, // the next try locks it again
+                Ok(Some(decision)) => break Ok(decision),
+                Ok(None) => attempt.key_lock = None, // the next try locks it again
                 Err(Recalled) => break Err(Recalled),
             }
         };
@@ -94,19 +87,20 @@ impl Binding {
         result
     }
 
-    /// Takes the message through the five steps of a binding.
-    async fn try_once(&self, attempt: &mut Attempt<'_>) -> Result<TryResult, Recalled> {
+    /// Takes the message through the five steps of a binding. `None` means that it starts over. It
+    /// stays in the host, so that doesn't count as a delivery.
+    async fn try_once(&self, attempt: &mut Attempt<'_>) -> Result<Option<Decision>, Recalled> {
         // 1. Reject a message that couldn't be decoded. `admit` also rejects messages that have
         //    crashed hosts. The 0 skips that check, because the crash guard makes it in step 3.
         if let Admission::Reject(reason, cause) = admit(attempt.incoming.decode_error(), 0) {
-            return Ok(TryResult::Decided(Decision::Reject(reason, cause)));
+            return Ok(Some(Decision::Reject(reason, cause)));
         }
 
         // 2. Wait for duplicates in progress, and skip the message if the store has its mark.
         if self.settings.deduplicate.is_some()
             && Box::pin(self.lock_key(attempt)).await? == KeyStatus::AlreadyHandled
         {
-            return Ok(TryResult::Decided(Decision::Ack));
+            return Ok(Some(Decision::Ack));
         }
 
         // An earlier call may have committed, and have left only messages to publish.
@@ -116,7 +110,7 @@ impl Binding {
         {
             let published =
                 Box::pin(self.caller.committer.publish_unsent(messages, attempt)).await?;
-            return Ok(TryResult::Decided(self.decide_published(published, attempt)));
+            return Ok(Some(self.decide_published(published, attempt)));
         }
 
         // 3. Call the handler. If it acknowledges, commit its transaction and publish its messages.
@@ -129,45 +123,25 @@ impl Binding {
             }
             None => match self.prepare(attempt).await? {
                 Ok(prepared) => self.caller.call(prepared, attempt).await?,
-                Err(why) => CallEnd::NoCall(why),
+                Err(why) => Err(why),
             },
         };
 
-        // 4. Decide.
-        attempt.may_join_batch &= end.allows_another_batch();
-        let result = match end {
-            CallEnd::Finished(call) => {
-                let result = self.decide_after_call(call, attempt);
-                if let Some(guard) = guard {
-                    Box::pin(crash_guard::reset_counter(guard, &self.store, attempt)).await;
-                }
-                result?
-            }
-            CallEnd::Interrupted(call, cause) => {
-                Box::pin(self.decide_interrupted(call, cause, attempt)).await?
-            }
-            CallEnd::Aborted(call) => {
-                attempt.record.aborted_at_size = Some(call.report.usage.memory_peak);
-                self.decide_aborted(call, attempt)
-            }
-            CallEnd::NotStarted(call) => Box::pin(self.wait_for_start(call, attempt)).await?,
-            CallEnd::BatchFailed(call) => {
-                self.recorder.retry_after_batch(&mut attempt.record, call);
-                // Forget the version, so that the separate call counts as a first try and a canary
-                // can get it.
-                attempt.record.version = None;
-                TryResult::TryAgain
-            }
-            CallEnd::Unpublished(why) => TryResult::Decided(self.decide_unpublished(&why, attempt)),
-            CallEnd::Unrepeatable(call) => TryResult::Decided(self.reject_fault(call, attempt)),
-            CallEnd::NoCall(why) => Box::pin(self.decide_without_call(why, attempt)).await?,
+        // 4. Decide, unless `repeat.rs` says to call the handler again.
+        let decision = match end {
+            Ok(end) => self.decide_after_call(end, attempt).await,
+            Err(why) => Box::pin(self.decide_without_call(why, attempt)).await,
         };
+        if let Some(guard) = guard {
+            Box::pin(crash_guard::reset_counter(guard, &self.store, attempt)).await;
+        }
+        let decision = decision?;
 
         // 5. Write the mark, if it belongs in the store.
-        if result == TryResult::Decided(Decision::Ack) && attempt.key_lock.is_some() {
+        if decision == Some(Decision::Ack) && attempt.key_lock.is_some() {
             Box::pin(self.mark_in_store(attempt)).await?;
         }
-        Ok(result)
+        Ok(decision)
     }
 
     /// Waits until the message's call can start, in a batch or alone.

@@ -5,7 +5,6 @@
 //! fails, a retry finds no claim, and charges again. Keeping the commit instead would make other
 //! programs repeat their SQL. So the operator must choose.
 
-use pumphouse_contract::ports::Interruption;
 use pumphouse_contract::{BatchReport, Fault, FaultKind, Outcome};
 
 use super::call_end::Ending;
@@ -25,11 +24,7 @@ pub fn may_repeat_write(error: &str) -> bool {
 pub(super) fn prevent_repeat(report: &mut BatchReport, ending: &mut Ending, is_canary: bool) {
     let fault = match (&*ending, &mut report.result) {
         (Ending::Finished { has_committed: true }, _) => return,
-        (Ending::Interrupted(cause), _) => {
-            let (Interruption::Conflict(why) | Interruption::Outage(why) | Interruption::Disk(why)) =
-                cause;
-            Fault::new(FaultKind::Host, format!("the transaction was interrupted: {why}"))
-        }
+        (Ending::Interrupted(cause), _) => cause.to_fault(),
         (_, Err(fault)) => fault.clone(),
         (_, Ok(outcomes)) => match &mut outcomes[..] {
             // A rejection is final, so it keeps its reason. But after a canary's, the active

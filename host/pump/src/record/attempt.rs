@@ -13,8 +13,8 @@ use super::spans::DeliverySpan;
 use crate::incoming::Incoming;
 
 /// The report of a call, and its duration.
-pub(crate) struct TimedReport {
-    pub(crate) report: CallReport,
+pub(crate) struct TimedReport<T = Outcome> {
+    pub(crate) report: CallReport<T>,
     pub(crate) took: Duration,
 }
 

@@ -30,8 +30,7 @@ use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
 use pumphouse_contract::canary::CanaryFailure;
 use pumphouse_contract::health::Results;
 use pumphouse_contract::ports::{
-    Action, DeliveryResult, Event, Handler, Interruption, Observer, Ordering, RetryCause,
-    SpanSubject, Version,
+    Action, DeliveryResult, Event, Handler, Observer, Ordering, RetryCause, SpanSubject, Version,
 };
 use pumphouse_contract::text::shorten;
 use pumphouse_contract::{
@@ -239,23 +238,6 @@ impl Recorder {
         record.published.clear();
     }
 
-    /// Reports a call that will be repeated after `delay`. It doesn't count as a failure.
-    pub(crate) fn retry_after_interruption(
-        &self,
-        record: &mut AttemptRecord<'_>,
-        mut call: TimedReport,
-        interruption: Interruption,
-        delay: Duration,
-    ) {
-        let (cause, why) = match interruption {
-            Interruption::Conflict(why) => (RetryCause::Conflict, why),
-            Interruption::Outage(why) | Interruption::Disk(why) => (RetryCause::Outage, why),
-        };
-        let detail = format!("the transaction was interrupted: {why}");
-        call.report.result = Err(Fault::new(FaultKind::Host, detail));
-        self.retry(record, call, cause, delay);
-    }
-
     /// Reports a call that will be repeated, because the host has aborted it for lack of memory or
     /// connections.
     pub(crate) fn retry_after_abort(&self, record: &mut AttemptRecord<'_>, call: TimedReport) {
@@ -267,22 +249,8 @@ impl Recorder {
         self.retry(record, call, RetryCause::Shortage, Duration::ZERO);
     }
 
-    /// Reports a call that will be repeated when the handler's instances start again. The sandbox
-    /// logs why they don't.
-    pub(crate) fn retry_after_failed_start(
-        &self,
-        record: &mut AttemptRecord<'_>,
-        call: TimedReport,
-    ) {
-        self.retry(record, call, RetryCause::NotStarted, Duration::ZERO);
-    }
-
-    /// Reports a message's part in a batch that has failed. The batch logs why.
-    pub(crate) fn retry_after_batch(&self, record: &mut AttemptRecord<'_>, call: TimedReport) {
-        self.retry(record, call, RetryCause::Batch, Duration::ZERO);
-    }
-
-    fn retry(
+    /// Reports a call that will be repeated after `delay`. It doesn't count as a failure.
+    pub(crate) fn retry(
         &self,
         record: &mut AttemptRecord<'_>,
         call: TimedReport,
