@@ -23,9 +23,9 @@ use crate::common::{
 use crate::several_handlers::only_type;
 
 /// A handler with room for a changeable number of calls. `None` means any number.
-pub struct LimitedHandler {
-    pub inner: FakeHandler,
-    pub room: watch::Receiver<Option<usize>>,
+pub(crate) struct LimitedHandler {
+    pub(crate) inner: FakeHandler,
+    pub(crate) room: watch::Receiver<Option<usize>>,
 }
 
 impl Handler for LimitedHandler {
