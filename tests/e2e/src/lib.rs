@@ -26,7 +26,6 @@ mod project;
 pub mod script;
 mod suite;
 mod test_env;
-mod usage;
 mod wait;
 pub mod wasm;
 
@@ -41,7 +40,9 @@ pub use host::{Host, Signal};
 pub use log::{Call, Line, Log};
 pub use port::Port;
 pub use project::{BUILD_TIMEOUT, build_project, copy_folder};
+pub use pumphouse_test_support::usage::{
+    cpu_seconds, proportional_bytes, resident_bytes, workers_of,
+};
 pub use suite::{Test, run_all};
 pub use test_env::TestEnv;
-pub use usage::{cpu_seconds, proportional_bytes, resident_bytes, workers_of};
 pub use wait::{TIMEOUT, wait_until};

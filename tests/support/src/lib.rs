@@ -1,5 +1,5 @@
-//! Helpers for tests: waits with a time limit, and sample messages. The `lib.rs` of `host/contract`
-//! explains the word "copy" in their names.
+//! Helpers for tests: waits with a time limit, sample messages, and what processes use. The
+//! `lib.rs` of `host/contract` explains the word "copy" in their names.
 //!
 //! ```
 //! use pumphouse_test_support::{numbered_headers, sample_copy};
@@ -10,6 +10,7 @@
 
 #![allow(clippy::expect_used, clippy::panic, reason = "helpers for tests")]
 
+pub mod usage;
 mod wait;
 
 use std::path::{Path, PathBuf};

@@ -5,9 +5,11 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
 use pumphouse_contract::ports::{BoxFuture, Handler, Outbox, OutboxError};
 use pumphouse_contract::{FaultKind, Outcome, Outgoing};
 use pumphouse_sandbox::{HandlerSpec, Limits};
+use pumphouse_test_support::usage::{peak_bytes, workers_of};
 
 use crate::common::{self, call, component, deadline_ms, description, fault, guest, handler_with};
 
@@ -74,34 +76,25 @@ async fn memory_ends_at_its_limit() {
     assert!(report.usage.memory_peak <= 16 * MIB && report.usage.memory_peak > 8 * MIB);
 }
 
-/// Eight guests allocate memory concurrently. Measures the memory of the whole process.
+/// Eight guests allocate memory concurrently. Measures their worker, which has no other handler.
 #[tokio::test(flavor = "multi_thread")]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 async fn on_linux_concurrent_guests_stay_within_their_memory_limits() {
     let limits = Limits { memory: 32 * MIB, ..Limits::default() };
-    let handler = common::load("growers", &guest("hostile"), limits).await.unwrap();
-    let before = resident_bytes();
-    let mut calls = tokio::task::JoinSet::new();
-    for _ in 0..8 {
-        let handler = handler.clone();
-        calls.spawn(async move { fault(&handler, "memory").await.kind });
-    }
-    let mut peak = 0;
-    while !calls.is_empty() {
-        tokio::select! {
-            kind = calls.join_next() => assert_eq!(kind.unwrap().unwrap(), FaultKind::Memory),
-            () = tokio::time::sleep(Duration::from_millis(5)) => {}
-        }
-        peak = peak.max(resident_bytes().saturating_sub(before));
-    }
-    assert!(peak < 8 * 32 * MIB + 128 * MIB, "the process grew by {} MiB", peak / MIB);
-}
+    let spec = HandlerSpec { limits, ..HandlerSpec::new("growers/memory", guest("hostile")) };
+    let handler = common::shared().load(spec).await.unwrap();
+    call(&handler, "answer 1").await;
 
-/// Returns the resident memory of this process in bytes.
-fn resident_bytes() -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap();
-    let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap();
-    line.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() * 1024
+    let test = std::process::id();
+    let worker = workers_of(test, "growers").pop().unwrap_or(test);
+    let before = peak_bytes(worker).unwrap();
+    for fault in join_all([(); 8].map(|()| fault(&handler, "memory"))).await {
+        assert_eq!(fault.kind, FaultKind::Memory);
+    }
+
+    // The lower bound shows that this is the right process.
+    let growth = (peak_bytes(worker).unwrap() - before) / MIB;
+    assert!((8..8 * 32 + 32).contains(&growth), "the worker grew by {growth} MiB");
 }
 
 #[tokio::test]

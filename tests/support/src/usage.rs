@@ -9,7 +9,7 @@ const TICKS_PER_SECOND: f64 = 100.0;
 /// The process ids of a tenant's workers.
 #[must_use]
 pub fn workers_of(host: u32, tenant: &str) -> Vec<u32> {
-    let arguments = format!("\0worker\0tenant\0{tenant}\0");
+    let arguments = format!("\0tenant\0{tenant}\0");
     children(host).filter(|child| read(*child, "cmdline").ends_with(&arguments)).collect()
 }
 
@@ -44,6 +44,12 @@ pub fn proportional_bytes(process: u32) -> Option<u64> {
 pub fn resident_bytes(host: u32) -> u64 {
     let private = children(host).filter_map(|child| bytes(child, "status", "RssAnon:"));
     bytes(host, "status", "VmRSS:").expect("a running process") + private.sum::<u64>()
+}
+
+/// The most resident memory that a process has had, without its children.
+#[must_use]
+pub fn peak_bytes(process: u32) -> Option<u64> {
+    bytes(process, "status", "VmHWM:")
 }
 
 fn children(process: u32) -> impl Iterator<Item = u32> {
