@@ -26,7 +26,8 @@
 //! 1. A `CallEnd` has the handler's outcome or fault, and says how the commit and the publishing
 //!    went. From it, `repeat_after` in `binding/repeat.rs` says whether the handler is called again
 //!    within this delivery.
-//! 2. If not, the retry policy makes it a `Decision`: ack, release or reject.
+//! 2. If not, `binding/decisions.rs` makes it a `Decision`: ack, release or reject. Usually that
+//!    follows from the subscription's retry policy, by `decide` in `pumphouse-contract`.
 //! 3. That becomes the `Action` for the broker: remove the message, or release it.
 //!
 //! # Words
@@ -37,10 +38,11 @@
 //! Each of its own words is defined in one place:
 //!
 //! - attempt: `Attempt` in `binding/attempt.rs`
+//! - repeat: `binding/repeat.rs`
 //! - slot: `Slot` in `limits/mod.rs`
 //! - lane: `Lanes` in `lanes.rs`
 //! - recall: `Recall` in `waiter.rs`
-//! - retire, drain and abort: [`Pump`]
+//! - retire, drain and abort, as the steps of a stop: [`Pump`]
 //! - suspect: [`CrashGuard`]
 //! - a lease's reserve: [`LeaseSettings`]
 //! - linger: `linger.rs`

@@ -409,6 +409,8 @@ fn find_batch_fault(CallEnd { call, ending }: &CallEnd<Vec<Outcome>>) -> Option<
         Ending::Interrupted(cause) => Some(cause.to_fault()),
         // No message may run again, because nobody knows which one has made the HTTP write.
         Ending::Unrepeatable => None,
-        _ => call.report.result.as_ref().err().cloned(),
+        Ending::Finished { .. } | Ending::Aborted => call.report.result.as_ref().err().cloned(),
+        // Only single messages end like this, later.
+        Ending::NotStarted | Ending::BatchFailed(_) | Ending::Unpublished(_) => None,
     }
 }

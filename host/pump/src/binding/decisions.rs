@@ -148,8 +148,16 @@ impl Binding {
             (Ending::Finished { .. }, Some(delay)) => {
                 Decision::Release { delay, is_shortened: false }
             }
-            _ if call.is_ack() => Decision::Ack, // a shortcut, because `info` reads the clocks
-            _ => {
+            // A shortcut, because `info` reads the clocks.
+            (Ending::Finished { .. }, None) if call.is_ack() => Decision::Ack,
+            (
+                Ending::Finished { .. }
+                | Ending::Interrupted(_)
+                | Ending::Aborted
+                | Ending::NotStarted
+                | Ending::BatchFailed(_),
+                _,
+            ) => {
                 let policy = &self.subscription.settings.policy;
                 decide(&call.report.result, &attempt.incoming.info(), policy, random_jitter())
             }
@@ -245,8 +253,8 @@ fn fault_after_last_interruption(cause: &Interruption, is_to_blame: bool) -> Fau
         Interruption::Outage(why) | Interruption::Disk(why) if is_to_blame => {
             (FaultKind::Error, "the transaction keeps failing although the database works", why)
         }
-        // Blame the host, because that kind of fault never makes the message a dead letter. It must
-        // not become one: its last commit may have succeeded, with only the answer lost.
+        // Blame the host, because that kind of fault doesn't count towards a rejection. The message
+        // must not be rejected: its last commit may have succeeded, with only the answer lost.
         Interruption::Outage(why) | Interruption::Disk(why) => {
             (FaultKind::Host, "the database keeps failing during the transaction", why)
         }

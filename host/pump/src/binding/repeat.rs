@@ -1,9 +1,8 @@
-//! Says when a handler is called again within one delivery. Such a repeat doesn't use up one of the
-//! message's `max_deliveries`, so it is only for calls that have failed through no fault of the
-//! message.
+//! Says when a handler is called again within one delivery. Such a *repeat* doesn't use up one of
+//! the message's `max_deliveries`, so it is only for failures that can't be blamed on the message.
 //!
-//! Without a repeat, the retry policy decides whether the broker delivers the message again. The
-//! one other second call goes to another version: see `canary.rs`.
+//! Without a repeat, `decisions.rs` says whether the broker delivers the message again. The one
+//! other second call goes to another version: see `canary.rs`.
 
 use std::time::Duration;
 
@@ -57,7 +56,7 @@ pub(super) struct Facts<'a> {
     pub(super) has_manual_transactions: bool,
     /// Whether the message itself keeps interrupting its transaction (see `blame.rs`).
     pub(super) is_to_blame: bool,
-    /// The hold that the handler has asked for, if it has deferred a message that may wait so long.
+    /// The hold that the handler has asked for, if `should_retry_after_hold` lets the message wait.
     pub(super) hold: Option<Duration>,
 }
 
@@ -66,7 +65,7 @@ pub(super) fn repeat_after(ending: &Ending, facts: &Facts<'_>) -> Option<Repeat>
     let up_to = |max: u8, repeat: Repeat| (repeat.count_in(facts.earlier) < max).then_some(repeat);
 
     match ending {
-        // A redrive doesn't wait. If it fails, the dead letter stays, so nothing is lost.
+        // These waits can be long. If a redrive fails instead, the dead letter stays, so nothing is lost.
         Ending::Finished { .. } | Ending::NotStarted if facts.is_redriven => None,
         Ending::Finished { .. } => facts.hold.map(Repeat::Hold),
 
