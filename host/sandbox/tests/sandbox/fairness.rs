@@ -1,5 +1,5 @@
-//! Tests that busy tenants don't block others. A call needs a *slot* to compute, and by default
-//! each tenant has four slots.
+//! Tests that busy tenants don't block others. A call needs a permit to compute, and by default
+//! each tenant has four.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -82,14 +82,14 @@ async fn keep_looping(
     handlers.iter().map(|handler| keep_calling(handler, calls, "loop")).collect()
 }
 
-/// Three tenants fill all slots with endless calls. A fourth one must still get a slot.
+/// Three tenants fill all permits with endless calls. A fourth one must still get a permit.
 #[tokio::test(flavor = "multi_thread")]
-async fn endless_guests_cannot_hold_all_slots() {
+async fn endless_guests_cannot_hold_all_permits() {
     let sandbox = two_threads(128);
     let busy = load(&sandbox, "y/busy", "hostile", Limits::default()).await;
     let _running = keep_looping(&sandbox, &["a/loop", "b/loop", "c/loop"], 8, no_deadline()).await;
     let all = || sandbox.tenants().iter().map(|tenant| tenant.running).sum::<usize>() >= 12;
-    common::eventually("all slots are taken", all).await;
+    common::eventually("all permits are taken", all).await;
     assert_handled(&busy, 20).await;
 }
 
@@ -156,7 +156,7 @@ async fn a_call_ends_at_its_cpu_limit() {
 /// While a call waits in one of the host's functions, such as a sleep, another call of its tenant
 /// can compute.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_call_that_waits_in_a_host_call_holds_no_slot() {
+async fn a_call_that_waits_in_a_host_call_holds_no_permit() {
     let sandbox = two_threads(128);
     sandbox.set_tenant("x", TenantLimits { max_running: 1, ..TenantLimits::default() });
     let sleeper = load(&sandbox, "x/sleep", "conformance", deadline_ms(60_000)).await;
@@ -170,9 +170,9 @@ async fn a_call_that_waits_in_a_host_call_holds_no_slot() {
     assert_eq!(call(&busy, MILLISECOND).await.result, Ok(Outcome::Ack));
 }
 
-/// Drops hundreds of calls at any point. In the end, all slots and instances must be free.
+/// Drops hundreds of calls at any point. In the end, all permits and instances must be free.
 #[tokio::test(flavor = "multi_thread")]
-async fn dropped_calls_release_their_slots_and_instances() {
+async fn dropped_calls_release_their_permits_and_instances() {
     let sandbox = two_threads(128);
     let bodies = [MILLISECOND, "100000000", r#"{"do":"sleep","ms":20}"#, r#"{"do":"loop"}"#, ""];
     let mut handlers = Vec::new();
@@ -206,8 +206,8 @@ async fn dropped_calls_release_their_slots_and_instances() {
             .iter()
             .all(|tenant| tenant.running == 0 && tenant.waiting == 0 && tenant.usage.instances == 0)
     };
-    common::eventually("all slots are free", free).await;
-    // Check that all slots can be used again.
+    common::eventually("all permits are free", free).await;
+    // Check that all permits can be used again.
     for handler in &handlers {
         let mut calls = JoinSet::new();
         for _ in 0..24 {
