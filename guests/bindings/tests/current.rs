@@ -1,6 +1,6 @@
-//! Checks that each `bindings.rs` matches its WIT files.
+//! Checks that each `bindings.rs` of the SDK matches its WIT files.
 //!
-//! The bindings are committed because their generator takes longer to compile than the handlers.
+//! They are committed because their generator takes longer to compile than a user's handler.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs};
@@ -43,48 +43,6 @@ fn the_bindings_of_the_sdk_are_current() {
 
     let paths = ["../wit", "bindings/tcp.wit"];
     check("rust/src/tcp/bindings.rs", &generate(&paths, "tcp", Opts::default()));
-}
-
-#[test]
-fn the_bindings_of_the_test_handlers_are_current() {
-    for (package, wit, world) in [
-        ("testing/hostile", "testing/hostile/wit", "calls"),
-        ("testing/worlds/messaging", "../wit/other-hosts/messaging", "messaging"),
-        ("testing/worlds/spin-sqs", "../wit/other-hosts/spin-sqs", "spin-sqs"),
-    ] {
-        check(&format!("{package}/src/bindings.rs"), &generate(&[wit], world, Opts::default()));
-    }
-
-    let paths = [
-        "../wit",
-        "../wit/internal/google.wit",
-        "../wit/internal/sql.wit",
-        "testing/random/wit/world.wit",
-    ];
-    check("testing/random/src/google/bindings.rs", &generate(&paths, "google", Opts::default()));
-    let background = generate(&paths, "background", Opts::default());
-    check("testing/random/src/background/bindings.rs", &background);
-    let mut options = Opts::default();
-    let module =
-        WithOption::Path("pumphouse_sdk::wit::bindings::pumphouse::handler::sql".to_owned());
-    options.with.push(("pumphouse:handler/sql@1.0.0".to_owned(), module));
-    check("testing/random/src/session/bindings.rs", &generate(&paths, "sessions", options));
-
-    let paths = ["../wit", "testing/settings/wit/world.wit"];
-    check("testing/settings/src/bindings.rs", &generate(&paths, "settings", Opts::default()));
-}
-
-#[test]
-fn the_bindings_for_requests_are_current() {
-    let paths = ["../wit", "../wit/internal/requests.wit", "testing/requests/wit/world.wit"];
-
-    // The crate `wasip2` has the bindings of WASI.
-    let mut options = Opts::default();
-    for name in ["io/error", "io/poll", "io/streams", "clocks/monotonic-clock", "http/types"] {
-        let module = format!("wasip2::{}", name.replace('/', "::").replace('-', "_"));
-        options.with.push((format!("wasi:{name}@0.2.12"), WithOption::Path(module)));
-    }
-    check("testing/requests/src/bindings.rs", &generate(&paths, "requests", options));
 }
 
 /// Each path comes after those that it uses. The last one has the world.

@@ -3,9 +3,6 @@
 
 #![cfg(target_family = "wasm")]
 
-#[allow(clippy::all, reason = "generated")]
-#[rustfmt::skip]
-#[path = "../../worlds/spin-sqs/src/bindings.rs"]
 mod bindings;
 
 use std::env;
@@ -15,8 +12,6 @@ use bindings::{Error, Guest, Message, MessageAction};
 use serde::{Deserialize, Serialize};
 use wasip2::http::outgoing_handler;
 use wasip2::http::types::{Fields, Method, OutgoingBody, OutgoingRequest, Scheme};
-// The bindings in the other folder use it.
-use wit_bindgen as _;
 
 type Result<T, E = Box<dyn std::error::Error>> = std::result::Result<T, E>;
 

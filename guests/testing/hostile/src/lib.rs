@@ -36,7 +36,6 @@
 
 #![cfg(target_family = "wasm")]
 
-#[rustfmt::skip]
 mod bindings;
 mod clocks;
 mod files;

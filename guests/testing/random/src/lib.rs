@@ -8,7 +8,6 @@
 #![cfg(target_family = "wasm")]
 
 mod background;
-#[rustfmt::skip]
 #[path = "../../requests/src/bindings.rs"]
 mod bindings;
 mod google;

@@ -3,7 +3,6 @@
 
 #![cfg(target_family = "wasm")]
 
-#[rustfmt::skip]
 mod bindings;
 
 use std::cell::RefCell;

@@ -11,7 +11,6 @@
 
 #![cfg(target_family = "wasm")]
 
-#[rustfmt::skip]
 mod bindings;
 
 use std::env::var;

@@ -1,7 +1,6 @@
 //! Imitates a client that sends in the background. It keeps one log line in a buffer until the
 //! instance's next call, or until the last call that the host makes before it stops the instance.
 
-#[rustfmt::skip]
 mod bindings;
 
 use std::cell::Cell;

@@ -1,6 +1,5 @@
 //! Does what a Cloud Run function does: reads Google's event, and asks for a token.
 
-#[rustfmt::skip]
 mod bindings;
 
 use pumphouse_sdk::{Failure, Request, fetch};

@@ -1,7 +1,6 @@
 //! Writes a call's row as the drivers of Python, JavaScript and Go would: in a transaction of its
 //! own, next to another connection.
 
-#[rustfmt::skip]
 mod bindings;
 
 use pumphouse_sdk::wit::bindings::pumphouse::handler::sql::Parameter;

@@ -2,8 +2,6 @@
 
 #![cfg(target_family = "wasm")]
 
-#[allow(clippy::all, reason = "generated")]
-#[rustfmt::skip]
 mod bindings;
 
 use bindings::fermyon::spin_sqs::sqs_types::MessageAttributeValue;
