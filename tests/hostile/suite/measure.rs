@@ -14,7 +14,7 @@ use anyhow::{Context, Result, ensure};
 use pumphouse_contract::ports::{Effects, Handler, Invocation};
 use pumphouse_contract::{CallReport, Count, Message, Outgoing};
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox};
-use rustix::time::{ClockId, clock_gettime};
+use pumphouse_test_support::usage::cpu_seconds;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -36,7 +36,7 @@ const WARM_UP: Duration = Duration::from_millis(200);
 /// We first time the hostile handler alone. It makes at least `SOLO_CALLS` calls, for at least
 /// `SOLO_TIME`. If the attack is a deployment, we time up to `SOLO_CALLS` of its components.
 const SOLO_CALLS: usize = 5;
-const SOLO_TIME: Duration = Duration::from_millis(100);
+const SOLO_TIME: Duration = Duration::from_secs(1);
 /// The processor time of one call of the neighbour, and the pause between two calls.
 const NEIGHBOURS_WORK: Duration = Duration::from_millis(1);
 
@@ -294,9 +294,9 @@ pub(crate) fn invocation(message: Outgoing) -> Invocation {
     }
 }
 
-/// The user and system time of this process.
+/// The user and system time of this process and its workers, in steps of 10 ms.
 fn processor_time() -> Duration {
-    clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default()
+    Duration::from_secs_f64(cpu_seconds(std::process::id()).unwrap_or_default())
 }
 
 fn p99(mut latencies: Vec<Duration>) -> Result<Duration> {
