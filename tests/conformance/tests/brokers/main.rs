@@ -22,8 +22,10 @@ mod rabbitmq;
 #[cfg(feature = "rocketmq")]
 mod rocketmq;
 #[cfg(feature = "sqs")]
+#[path = "../../../../host/brokers/sqs/tests/adapters/conformance/mod.rs"]
 mod sqs;
 #[cfg(feature = "sqs")]
+#[path = "../../../../host/brokers/sqs/tests/adapters/conformance/topics.rs"]
 mod topics;
 
 use std::process::ExitCode;

@@ -27,6 +27,7 @@ mod rabbitmq;
 mod redis;
 mod rehearsal;
 mod rocketmq;
+#[path = "../../../../host/brokers/sqs/tests/adapters/lifecycle.rs"]
 mod sqs;
 mod tls;
 mod versions;

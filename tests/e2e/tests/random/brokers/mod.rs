@@ -10,6 +10,7 @@ mod rabbitmq;
 #[path = "../../../../../host/brokers/redis/tests/adapters/random.rs"]
 mod redis;
 mod rocketmq;
+#[path = "../../../../../host/brokers/sqs/tests/adapters/random.rs"]
 mod sqs;
 
 use std::collections::BTreeMap;

@@ -144,7 +144,7 @@ impl Sqs {
 
     /// Calls a function of `samples.py`.
     async fn run_client(&self, call: &str) -> Result<Vec<Sample>> {
-        let code = format!("{}\nprint(json.dumps({call}))", include_str!("sqs/samples.py"));
+        let code = format!("{}\nprint(json.dumps({call}))", include_str!("samples.py"));
         // boto3 is installed with moto.
         let mut python = Command::new(Moto::install().await?.join("venv/bin/python"));
         python.args(["-c", &code, &self.endpoint]).env_clear().kill_on_drop(true);
