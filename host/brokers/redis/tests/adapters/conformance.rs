@@ -12,8 +12,8 @@
 
 #[path = "../common/mod.rs"]
 mod common;
-#[path = "../servers/mod.rs"]
-mod servers;
+#[path = "../fixture/mod.rs"]
+mod fixture;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -36,7 +36,7 @@ use tokio::process::Command;
 use tokio::sync::OnceCell;
 
 use crate::common::Streams;
-use crate::servers::Server;
+use crate::fixture::Server;
 
 const STREAMS: Configuration = Configuration {
     max_headers: 100,

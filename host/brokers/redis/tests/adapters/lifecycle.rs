@@ -1,7 +1,7 @@
 //! Runs the host with Redis Streams. This file is a module of `tests/e2e/tests/cloud`.
 
-#[path = "../servers/mod.rs"]
-mod servers;
+#[path = "../fixture/mod.rs"]
+mod fixture;
 
 use std::fs;
 
@@ -11,7 +11,7 @@ use pumphouse_test_brokers::{Network, TcpProxy};
 use serde_json::Value;
 use tempfile::NamedTempFile;
 
-use self::servers::Server;
+use self::fixture::Server;
 use crate::common::{
     Broker, RECOVERY_TIMEOUT, assert_example_copies, block_on, example_orders, read_example,
     start_example, wait_for_example_orders,

@@ -2,8 +2,8 @@
 //!
 //! Each run has its own server, because the run crashes the server. Runs with two hosts use Valkey.
 
-#[path = "../servers/mod.rs"]
-mod servers;
+#[path = "../fixture/mod.rs"]
+mod fixture;
 
 use std::fs;
 
@@ -13,7 +13,7 @@ use pumphouse_test_brokers::{Network, TcpProxy};
 use serde_json::Value;
 use tempfile::NamedTempFile;
 
-use self::servers::Server;
+use self::fixture::Server;
 use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, Stored, text_fields};
 use crate::common::block_on;
 use crate::features::Features;

@@ -26,12 +26,12 @@ macro_rules! against_each {
 mod common;
 mod configuration;
 mod faults;
+#[path = "../fixture/mod.rs"]
+mod fixture;
 #[expect(dead_code, reason = "only the main reference's test reads the defaults")]
 #[path = "../../../../config/tests/config/keys.rs"]
 mod keys;
 mod receiving;
-#[path = "../servers/mod.rs"]
-mod servers;
 mod settings;
 #[path = "../common/mod.rs"]
 mod streams;
@@ -43,7 +43,7 @@ use pumphouse_contract::Delivery;
 use pumphouse_contract::ports::Source;
 use pumphouse_test_support::request;
 
-use crate::servers::Server;
+use crate::fixture::Server;
 
 const REFERENCE: &str = include_str!("../../../../../docs/brokers/redis.md");
 
