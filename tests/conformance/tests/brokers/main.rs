@@ -24,9 +24,6 @@ mod rocketmq;
 #[cfg(feature = "sqs")]
 #[path = "../../../../host/brokers/sqs/tests/adapters/conformance/mod.rs"]
 mod sqs;
-#[cfg(feature = "sqs")]
-#[path = "../../../../host/brokers/sqs/tests/adapters/conformance/topics.rs"]
-mod topics;
 
 use std::process::ExitCode;
 #[cfg(any(feature = "pubsub", feature = "sqs"))]

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use pumphouse_e2e::script::{handler, reject_until_redriven};
 use pumphouse_e2e::{Host, TIMEOUT, TestEnv};
-use pumphouse_test_brokers::raw;
 use serde_json::{Value, json};
 
 use crate::common::{Broker, block_on};
-use crate::sqs::{SERVER, Sqs, call, send};
+use crate::sqs::fixture::{self, queue_arn, topic_arn};
+use crate::sqs::{ENDPOINT, Sqs, send};
 
 pumphouse_e2e::tests! {
     the_event_of_sqs_has_its_system_attributes_and_the_body_as_it_was_sent: sqs,
@@ -61,22 +61,14 @@ fn wait_for_dead_letter(env: &TestEnv, host: &Host) -> String {
     })
 }
 
-fn topic_arn(topic: &str) -> String {
-    format!("arn:aws:sns:us-east-1:000000000000:{topic}")
-}
-
 /// Publishes with the subject `paid`, and one attribute with the value 7.
 fn publish(topic: &str, body: &Value, attribute: &str) {
-    let parameters = [
-        ("TopicArn", &*topic_arn(topic)),
-        ("Message", &body.to_string()),
-        ("Subject", "paid"),
-        ("MessageAttributes.entry.1.Name", attribute),
-        ("MessageAttributes.entry.1.Value.DataType", "Number"),
-        ("MessageAttributes.entry.1.Value.StringValue", "7"),
-    ];
-    let response = block_on(raw::sns(&SERVER.endpoint(), "Publish", &parameters)).unwrap();
-    assert_eq!(response.status, 200, "{}", response.body);
+    let message = json!({
+        "MessageBody": body.to_string(),
+        "Subject": "paid",
+        "MessageAttributes": { attribute: { "DataType": "Number", "StringValue": "7" } },
+    });
+    block_on(fixture::publish(&ENDPOINT, topic, message));
 }
 
 fn the_event_of_sqs_has_its_system_attributes_and_the_body_as_it_was_sent() {
@@ -91,14 +83,14 @@ fn the_event_of_sqs_has_its_system_attributes_and_the_body_as_it_was_sent() {
         "MessageDeduplicationId": "once",
         "MessageAttributes": { "content-type": text("text/plain"), "SenderId": text("forged") },
     });
-    let sent = call(&queue, "SendMessage", input);
+    let sent = block_on(fixture::send(&ENDPOINT, &queue, input));
 
     let record = wait_for_record(&host, 0);
     assert_eq!(record["body"], envelope().to_string());
     assert_eq!(record["messageAttributes"]["content-type"]["stringValue"], "text/plain");
     assert!(record["md5OfMessageAttributes"].is_string(), "{record:#}");
     assert_eq!(record["md5OfMessageAttributes"], sent["MD5OfMessageAttributes"]);
-    assert_eq!(record["eventSourceARN"], format!("arn:aws:sqs:us-east-1:000000000000:{queue}"));
+    assert_eq!(record["eventSourceARN"], queue_arn(&queue));
 
     let attributes = &record["attributes"];
     assert_eq!(attributes["SenderId"], "000000000000");
@@ -202,8 +194,7 @@ fn a_rehearsal_warns_if_the_visibility_timeout_gave_far_more_time() {
         40s with the queue's visibility timeout of 20s";
     let sqs = Sqs::new();
     let (env, queue) = (sqs.env(), sqs.queue("standard"));
-    let attributes = json!({ "VisibilityTimeout": "20" });
-    call(&queue, "CreateQueue", json!({ "QueueName": queue, "Attributes": attributes }));
+    block_on(fixture::create_queue(&ENDPOINT, &queue, json!({ "VisibilityTimeout": "20" })));
 
     let rehearse = |keys: &str| {
         env.configure(&(config(&sqs, "sqs", &queue, "") + keys));

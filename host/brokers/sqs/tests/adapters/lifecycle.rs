@@ -1,6 +1,9 @@
-//! Runs the host with a local emulator of SQS.
+//! Runs the host with a local emulator of SQS. This file is a module of `tests/e2e/tests/cloud`.
 //!
 //! On SQS, the native policy is the queue's redrive policy.
+
+#[path = "../fixture/mod.rs"]
+pub(crate) mod fixture;
 
 use std::sync::LazyLock;
 
@@ -10,6 +13,7 @@ use pumphouse_test_brokers::sqs::SqsProxy;
 use pumphouse_test_brokers::{Fauxqs, Network, raw, unique};
 use serde_json::{Value, json};
 
+use self::fixture::{REGION, connection_keys, redrive_policy, topic_arn};
 use crate::common::{
     Broker, RECOVERY_TIMEOUT, assert_example_copies, block_on, example_orders, new_env,
     read_example, start_example, wait_for_example_orders,
@@ -35,7 +39,7 @@ pumphouse_e2e::tests! {
     [a_shared_dead_letter_queue_is_checked_once],
 }
 
-pub(crate) static SERVER: LazyLock<Fauxqs> = LazyLock::new(|| block_on(Fauxqs::start()).unwrap());
+pub(crate) static ENDPOINT: LazyLock<String> = LazyLock::new(|| block_on(fixture::fauxqs()));
 
 pub(crate) struct Sqs {
     prefix: String,
@@ -47,17 +51,11 @@ impl Broker for Sqs {
     const SOURCES: &[&str] = &["standard", "fifo"];
 
     fn new() -> Self {
-        Self {
-            prefix: unique("test"),
-            proxy: block_on(SqsProxy::start(&SERVER.endpoint())).unwrap(),
-        }
+        Self { prefix: unique("test"), proxy: block_on(SqsProxy::start(&ENDPOINT)).unwrap() }
     }
 
     fn section(&self) -> String {
-        let endpoint = self.proxy.endpoint();
-        format!(
-            "[sqs]\nregion = \"us-east-1\"\nendpoint = \"{endpoint}\"\nprovision = \"create\"\n"
-        )
+        format!("[sqs]\n{}\nprovision = 'create'\n", connection_keys(&self.proxy.endpoint()))
     }
 
     fn subscription_keys(&self, source: &str) -> String {
@@ -89,37 +87,19 @@ impl Broker for Sqs {
     }
 }
 
-pub(crate) fn call(queue: &str, operation: &str, mut input: Value) -> Value {
-    let endpoint = SERVER.endpoint();
-    input["QueueUrl"] = format!("{endpoint}/000000000000/{queue}").into();
-    let response = block_on(raw::sqs(&endpoint, operation, &input)).unwrap();
-    assert_eq!(response.status, 200, "{operation} on {queue}: {}", response.body);
-    response.body
-}
-
 pub(crate) fn send(queue: &str, key: &str, body: &Value) -> String {
-    let mut input = json!({ "MessageBody": body.to_string() });
-    if queue.ends_with(".fifo") {
-        input["MessageGroupId"] = key.into();
-        input["MessageDeduplicationId"] = unique("message").into();
-    }
-    call(queue, "SendMessage", input)["MessageId"].as_str().unwrap().to_owned()
+    let message = fixture::new_message(queue, key, &body.to_string());
+    block_on(fixture::send(&ENDPOINT, queue, message))["MessageId"].as_str().unwrap().to_owned()
 }
 
 pub(crate) fn depth(queue: &str) -> u64 {
-    block_on(raw::sqs_depth(&SERVER.endpoint(), queue)).unwrap()
+    block_on(raw::sqs_depth(&ENDPOINT, queue)).unwrap()
 }
 
 /// The metadata of the only dead letter in a queue.
 fn metadata(queue: &str) -> Value {
     assert_eq!(depth(queue), 1, "{queue}");
-    let response = call(queue, "ReceiveMessage", json!({ "MessageAttributeNames": ["All"] }));
-    metadata_of(&response["Messages"][0])
-}
-
-fn metadata_of(dead_letter: &Value) -> Value {
-    let packed = &dead_letter["MessageAttributes"]["pumphouse"]["StringValue"];
-    serde_json::from_str(packed.as_str().unwrap()).unwrap()
+    fixture::metadata_of(&block_on(fixture::read_one(&ENDPOINT, queue)))
 }
 
 /// If the host dies after it has sent a dead letter but before it has removed the original, the
@@ -172,8 +152,8 @@ fn a_shutdown_with_failed_settlements_exits_with_1() {
 /// describes.
 fn the_example_works() {
     let mut env = new_env("", "");
-    env.set_var("AWS_REGION", "us-east-1");
-    env.set_var("AWS_ENDPOINT_URL", &SERVER.endpoint());
+    env.set_var("AWS_REGION", REGION);
+    env.set_var("AWS_ENDPOINT_URL", &ENDPOINT);
     let host = start_example(&env, &read_example("sqs.toml"));
     let ids = example_orders().map(|(key, body)| send("orders", key, &body));
     wait_for_example_orders(&host, "orders");
@@ -195,10 +175,7 @@ fn equal_queue_names_on_two_servers_stay_apart() {
     };
     let config = [
         sqs.section(),
-        format!(
-            "[sqs.connections.other]\nregion = \"us-east-1\"\nendpoint = \"{other}\"\n\
-             provision = \"create\"\n"
-        ),
+        format!("[sqs.connections.other]\n{}\nprovision = 'create'\n", connection_keys(&other)),
         handler("10s"),
         subscription("first", ""),
         subscription("second", "connection = \"other\","),
@@ -233,7 +210,7 @@ fn an_sns_notification_is_unwrapped_and_deduplicated_by_its_id() {
     let notification = json!({
         "Type": "Notification",
         "MessageId": "d3b07384-d9a0-4c9b-8a0e-6f4f2b1c0000",
-        "TopicArn": "arn:aws:sns:us-east-1:000000000000:topic",
+        "TopicArn": topic_arn("topic"),
         "Message": done().to_string(),
         "Timestamp": "2026-01-01T00:00:00.000Z",
     });
@@ -265,7 +242,7 @@ fn a_redrive_decodes_with_the_corrected_envelope() {
     // the handler rejects it only if the host fails to unwrap it.
     let mut envelope = reject();
     envelope["Type"] = "Notification".into();
-    envelope["TopicArn"] = "arn:aws:sns:us-east-1:000000000000:topic".into();
+    envelope["TopicArn"] = topic_arn("topic").into();
     envelope["Message"] = done().to_string().into();
     send(&wrapped, "", &envelope);
     host.wait_until(TIMEOUT, "both rejections", || {
@@ -291,9 +268,7 @@ fn d_3_forged_metadata_is_refused_although_the_file_names_no_native_policy() {
     };
     env.configure(&(sqs.section() + &tenant("a", &a) + &tenant("b", &b)));
     let host = env.start();
-    let target = format!("arn:aws:sqs:us-east-1:000000000000:{dead}");
-    let policy = json!({ "deadLetterTargetArn": target, "maxReceiveCount": 1 }).to_string();
-    call(&a, "SetQueueAttributes", json!({ "Attributes": { "RedrivePolicy": policy } }));
+    block_on(fixture::set_attribute(&ENDPOINT, &a, "RedrivePolicy", &redrive_policy(&dead, 1)));
 
     // A sender of tenant `a` forges the metadata of a dead letter of tenant `b`. SQS then moves
     // that message, with its metadata, to the dead-letter queue that both tenants share.
@@ -301,11 +276,8 @@ fn d_3_forged_metadata_is_refused_although_the_file_names_no_native_policy() {
         json!({ "rejectionReason": "None", "rejectedBy": "b/b/work@0", "originalTopic": b });
     let attribute = json!({ "DataType": "String", "StringValue": forged.to_string() });
     let body = json!({ "do": "defer", "ms": 1 }).to_string();
-    call(
-        &a,
-        "SendMessage",
-        json!({ "MessageBody": body, "MessageAttributes": { "pumphouse": attribute } }),
-    );
+    let message = json!({ "MessageBody": body, "MessageAttributes": { "pumphouse": attribute } });
+    block_on(fixture::send(&ENDPOINT, &a, message));
     send(&b, "", &reject_until_redriven(&done()));
     host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], 1);
     host.wait_until(RECOVERY_TIMEOUT, "the moved message", || depth(&dead) == 2);
@@ -507,16 +479,12 @@ fn the_status_shows_how_many_messages_wait() {
 fn s_7_a_redrive_policy_is_monitored_and_a_small_destination_is_reported() {
     let sqs = Sqs::new();
     let (source, native) = (sqs.queue("standard"), unique("native"));
-    let policy = json!({
-        "deadLetterTargetArn": format!("arn:aws:sqs:us-east-1:000000000000:{native}"),
-        "maxReceiveCount": 5,
-    });
     for (queue, attributes) in [
         (&native, json!({})),
-        (&source, json!({ "RedrivePolicy": policy.to_string() })),
+        (&source, json!({ "RedrivePolicy": redrive_policy(&native, 5) })),
         (&format!("dead-{source}"), json!({ "MaximumMessageSize": "1024" })),
     ] {
-        call(queue, "CreateQueue", json!({ "QueueName": queue, "Attributes": attributes }));
+        block_on(fixture::create_queue(&ENDPOINT, queue, attributes));
     }
     send(&native, "", &done());
 

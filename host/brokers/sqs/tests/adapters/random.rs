@@ -1,11 +1,14 @@
 //! Adapts SQS to the random test, with standard or FIFO queues. The events that handlers publish
-//! may go through an SNS topic.
+//! may go through an SNS topic. This file is a module of `tests/e2e/tests/random/brokers`.
+
+#[path = "../fixture/mod.rs"]
+mod fixture;
 
 use std::sync::LazyLock;
 
 use pumphouse_e2e::TestEnv;
 use pumphouse_test_brokers::sqs::SqsProxy;
-use pumphouse_test_brokers::{Fauxqs, Network, raw, unique};
+use pumphouse_test_brokers::{Network, raw, unique};
 use serde_json::{Value, json};
 
 use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, REFUSAL, Stored};
@@ -19,7 +22,7 @@ pub(super) const KIND: BrokerKind =
 
 const SENDS: [&str; 2] = ["SendMessage", "SendMessageBatch"];
 
-static SERVER: LazyLock<Fauxqs> = LazyLock::new(|| block_on(Fauxqs::start()).unwrap());
+static ENDPOINT: LazyLock<String> = LazyLock::new(|| block_on(fixture::fauxqs()));
 
 struct Sqs {
     prefix: String,
@@ -31,7 +34,7 @@ struct Sqs {
 }
 
 fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
-    let start_proxy = || block_on(SqsProxy::start(&SERVER.endpoint())).unwrap();
+    let start_proxy = || block_on(SqsProxy::start(&ENDPOINT)).unwrap();
     let sqs = Sqs {
         prefix: unique("run"),
         is_ordered: features.is_ordered,
@@ -54,54 +57,36 @@ impl Sqs {
     }
 
     fn create_queue(&self, queue: Queue) {
-        let (name, mut attributes) = (self.name(queue), json!({}));
-        if name.ends_with(".fifo") {
-            attributes["FifoQueue"] = "true".into();
-        }
+        let mut attributes = json!({});
         if queue == Queue::Orders {
             attributes["MessageRetentionPeriod"] = RETENTION_SECONDS.to_string().into();
         }
         if let (Queue::Orders, RetryLimit::Native(limit)) = (queue, self.retry_limit) {
-            let arn =
-                format!("arn:aws:sqs:us-east-1:000000000000:{}", self.name(Queue::DeadLetters));
-            let policy = json!({ "deadLetterTargetArn": arn, "maxReceiveCount": limit });
-            attributes["RedrivePolicy"] = policy.to_string().into();
+            let policy = fixture::redrive_policy(&self.name(Queue::DeadLetters), limit);
+            attributes["RedrivePolicy"] = policy.into();
         }
-
-        let input = json!({ "QueueName": name, "Attributes": attributes });
-        let answer = block_on(raw::sqs(&SERVER.endpoint(), "CreateQueue", &input)).unwrap();
-        assert_eq!(answer.status, 200, "{answer:?}");
+        block_on(fixture::create_queue(&ENDPOINT, &self.name(queue), attributes));
     }
 
     /// Creates the events' queue and an SNS topic with the same name, and subscribes the queue to
     /// the topic. The test must do that, because a host creates no subscription for a destination.
     fn create_topic(&self) {
-        let call = |action, parameters: &[(&str, &str)]| {
-            let answer = block_on(raw::sns(&SERVER.endpoint(), action, parameters)).unwrap();
-            assert_eq!(answer.status, 200, "{answer:?}");
-        };
-        let attribute =
-            |name, value| [("Attributes.entry.1.key", name), ("Attributes.entry.1.value", value)];
         let name = self.name(Queue::Events);
-        let arn = |service| format!("arn:aws:{service}:us-east-1:000000000000:{name}");
-
+        let topic = [
+            ("Name", &*name),
+            ("Attributes.entry.1.key", "FifoTopic"),
+            ("Attributes.entry.1.value", if self.is_ordered { "true" } else { "false" }),
+        ];
         self.create_queue(Queue::Events);
-        let is_fifo = attribute("FifoTopic", if self.is_ordered { "true" } else { "false" });
-        call("CreateTopic", &[&[("Name", &*name)], &is_fifo[..]].concat());
-        let (topic, queue) = (arn("sns"), arn("sqs"));
-        let subscription = [("TopicArn", &*topic), ("Protocol", "sqs"), ("Endpoint", &*queue)];
-        call("Subscribe", &[&subscription[..], &attribute("RawMessageDelivery", "true")].concat());
-    }
-
-    fn url(&self, queue: Queue) -> String {
-        format!("{}/000000000000/{}", SERVER.endpoint(), self.name(queue))
+        block_on(fixture::call_sns(&ENDPOINT, "CreateTopic", &topic));
+        block_on(fixture::subscribe(&ENDPOINT, &name, &name, ("RawMessageDelivery", "true")));
     }
 }
 
 impl Broker for Sqs {
     fn section(&self, _: usize, provision: &str) -> String {
         let keys = |proxy: &SqsProxy| {
-            format!("region = 'us-east-1'\nendpoint = '{}'\n{provision}", proxy.endpoint())
+            format!("{}\n{provision}", fixture::connection_keys(&proxy.endpoint()))
         };
         let (main, events) = (keys(&self.proxy), keys(&self.events_proxy));
         format!("[sqs]\n{main}\n[sqs.connections.{EVENTS_CONNECTION}]\n{events}")
@@ -134,21 +119,21 @@ impl Broker for Sqs {
     }
 
     fn send(&self, queue: Queue, messages: &[Message]) -> usize {
-        let entries = Value::from_iter(messages.iter().map(to_entry));
-        let input = json!({ "QueueUrl": self.url(queue), "Entries": entries });
-        let answer = block_on(raw::sqs(&SERVER.endpoint(), "SendMessageBatch", &input)).unwrap();
-        let confirmed = answer.body["Successful"].as_array().map(Vec::len);
+        let input = json!({ "Entries": Value::from_iter(messages.iter().map(to_entry)) });
+        let answer =
+            block_on(fixture::call(&ENDPOINT, &self.name(queue), "SendMessageBatch", input));
+        let confirmed = answer["Successful"].as_array().map(Vec::len);
         assert_eq!(confirmed, Some(messages.len()), "{answer:?}");
         messages.len()
     }
 
     fn depth(&self, queue: Queue) -> usize {
-        block_on(raw::sqs_depth(&SERVER.endpoint(), &self.name(queue))).unwrap() as usize
+        block_on(raw::sqs_depth(&ENDPOINT, &self.name(queue))).unwrap() as usize
     }
 
     /// Uses the test server's own API, which also shows leased messages.
     fn read(&self, queue: Queue) -> Vec<Stored> {
-        let url = format!("{}/_fauxqs/queues/{}", SERVER.endpoint(), self.name(queue));
+        let url = format!("{}/_fauxqs/queues/{}", *ENDPOINT, self.name(queue));
         let mut response = ureq::get(url).config().proxy(None).build().call().unwrap();
         let state: Value = response.body_mut().with_config().read_json().unwrap();
 
@@ -187,7 +172,7 @@ impl Broker for Sqs {
     }
 
     fn orders_url(&self) -> String {
-        self.url(Queue::Orders)
+        fixture::queue_url(&ENDPOINT, &self.name(Queue::Orders))
     }
 }
 

@@ -1,5 +1,5 @@
-//! Helpers for this crate's tests: two emulators of SQS (fauxqs and ElasticMQ), connections to
-//! them, and requests that bypass this crate.
+//! Helpers that use this crate's client. `fixture` has the servers, and requests that bypass this
+//! crate.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,10 +9,9 @@ use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{Credentials, Provision, SinkSpec, SourceSpec, Sqs, SqsSettings};
 pub(crate) use pumphouse_test_brokers::unique;
-use pumphouse_test_brokers::{ElasticMq, Fauxqs, raw};
 pub(crate) use pumphouse_test_support::{ack, count, outgoing, reject, request, settle};
-use serde_json::{Value, json};
-use tokio::sync::OnceCell;
+
+use crate::fixture::REGION;
 
 /// A lease that doesn't end during a test.
 pub(crate) const LEASE: Duration = Duration::from_secs(60);
@@ -24,31 +23,17 @@ pub(crate) const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(5);
 macro_rules! against_both {
     ($($case:ident),+ $(,)?) => {
         mod fauxqs {
-            $(#[tokio::test] async fn $case() { super::$case(&crate::common::fauxqs().await).await })+
+            $(#[tokio::test] async fn $case() { super::$case(&crate::fixture::fauxqs().await).await })+
         }
         mod elasticmq {
-            $(#[tokio::test] async fn $case() { super::$case(&crate::common::elasticmq().await).await })+
+            $(#[tokio::test] async fn $case() { super::$case(&crate::fixture::elasticmq().await).await })+
         }
     };
 }
 
-/// Starts one fauxqs per test binary.
-pub(crate) async fn fauxqs() -> String {
-    static SERVER: OnceCell<Fauxqs> = OnceCell::const_new();
-    let start = || async { Fauxqs::start().await.expect("fauxqs starts") };
-    SERVER.get_or_init(start).await.endpoint()
-}
-
-/// Starts one ElasticMQ per test binary.
-pub(crate) async fn elasticmq() -> String {
-    static SERVER: OnceCell<ElasticMq> = OnceCell::const_new();
-    let start = || async { ElasticMq::start().await.expect("ElasticMQ starts") };
-    SERVER.get_or_init(start).await.endpoint()
-}
-
 pub(crate) fn settings(endpoint: &str) -> SqsSettings {
     SqsSettings {
-        region: Some("us-east-1".into()),
+        region: Some(REGION.into()),
         endpoint: Some(endpoint.to_owned()),
         credentials: Some(Credentials::new("test", "test", None, None, "test")),
         ..SqsSettings::default()
@@ -76,22 +61,4 @@ pub(crate) async fn receive_one(source: &dyn Source, lease: Duration) -> Deliver
 /// Whether no message arrives within a second.
 pub(crate) async fn is_empty(source: &dyn Source) -> bool {
     source.receive(request(1, Duration::from_secs(1), LEASE)).await.expect("a receive").is_empty()
-}
-
-/// Calls the server without this crate, as another program would.
-pub(crate) async fn call_raw(endpoint: &str, operation: &str, input: Value) -> Value {
-    let response = raw::sqs(endpoint, operation, &input).await.expect("an answer");
-    assert!(response.status == 200, "{operation}: {} {}", response.status, response.body);
-    response.body
-}
-
-pub(crate) async fn url(endpoint: &str, queue: &str) -> String {
-    let found = call_raw(endpoint, "GetQueueUrl", json!({ "QueueName": queue })).await;
-    found["QueueUrl"].as_str().expect("a URL").to_owned()
-}
-
-/// Sends without this crate, as another program would.
-pub(crate) async fn send(endpoint: &str, queue: &str, mut message: Value) {
-    message["QueueUrl"] = url(endpoint, queue).await.into();
-    call_raw(endpoint, "SendMessage", message).await;
 }

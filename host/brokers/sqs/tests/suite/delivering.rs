@@ -9,9 +9,10 @@ use pumphouse_test_brokers::sqs::SqsProxy;
 use serde_json::json;
 
 use crate::common::{
-    self, LEASE, ack, connect, count, is_empty, outgoing, receive_one, request, send, settle, sink,
+    self, LEASE, ack, connect, count, is_empty, outgoing, receive_one, request, settle, sink,
     source, unique,
 };
+use crate::fixture::send;
 
 against_both!(
     every_kind_of_header_and_body_comes_back,

@@ -17,7 +17,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::TcpListener;
 
-use crate::common::{self, LEASE, ack, outgoing, receive_one, settings, unique};
+use crate::common::{LEASE, ack, outgoing, receive_one, settings, unique};
+use crate::fixture;
 
 /// Set only in child processes, to the name of the queue.
 pub(crate) const CHILD: &str = "PUMPHOUSE_TEST_QUEUE";
@@ -60,7 +61,7 @@ async fn the_usual_variables_are_enough() {
             .expect("a connection");
         return round_trip(&sqs, &queue).await;
     }
-    let endpoint = common::fauxqs().await;
+    let endpoint = fixture::fauxqs().await;
     for variable in ["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_SQS"] {
         let variables = [
             (variable, endpoint.as_str()),
@@ -81,7 +82,7 @@ async fn the_configuration_comes_before_the_environment() {
             .expect("a connection");
         return round_trip(&sqs, &queue).await;
     }
-    let endpoint = common::fauxqs().await;
+    let endpoint = fixture::fauxqs().await;
     let variables = [
         ("PUMPHOUSE_TEST_ENDPOINT", endpoint.as_str()),
         ("AWS_ENDPOINT_URL", "http://127.0.0.1:9"),
@@ -98,7 +99,7 @@ async fn requests_go_through_the_proxy_unless_no_proxy_names_the_host() {
         return round_trip(&sqs.expect("a connection"), &queue).await;
     }
     let test = "requests_go_through_the_proxy_unless_no_proxy_names_the_host";
-    let (server, closed) = (common::fauxqs().await, "http://127.0.0.1:9");
+    let (server, closed) = (fixture::fauxqs().await, "http://127.0.0.1:9");
     // The emulator can act as the proxy, because it accepts requests for any host. The first run
     // works only if it uses the proxy, and the second only if it doesn't.
     run_in_child(test, &[("PUMPHOUSE_TEST_ENDPOINT", closed), ("HTTP_PROXY", &server)]);
@@ -158,7 +159,7 @@ echo "{\"Version\": 1, \"AccessKeyId\": \"a\", \"SecretAccessKey\": \"s\", \"Exp
     std::fs::write(&program, script).unwrap();
     std::fs::write(&profile, text).unwrap();
     let variables = [
-        ("SERVER", &*common::fauxqs().await),
+        ("SERVER", &*fixture::fauxqs().await),
         ("FOLDER", folder.path().to_str().unwrap()),
         ("AWS_CONFIG_FILE", profile.to_str().unwrap()),
         ("AWS_SHARED_CREDENTIALS_FILE", "/dev/null"),

@@ -16,6 +16,7 @@ use crate::common::{
     self, ARRIVAL_TIMEOUT, LEASE, ack, connect, is_empty, outgoing, receive_one, request, settings,
     unique,
 };
+use crate::fixture::fauxqs;
 
 against_both!(
     entries_of_a_batch_fail_separately,
@@ -248,7 +249,7 @@ async fn polls_never_keep_a_settlement_waiting(endpoint: &str) {
 /// SQS hides a message for at most 12 hours after its receive.
 #[tokio::test]
 async fn a_twelve_hour_delay_is_reduced_by_the_time_since_the_receive() {
-    let (fixture, got) = Fixture::with_deliveries(&common::fauxqs().await, 1).await;
+    let (fixture, got) = Fixture::with_deliveries(&fauxqs().await, 1).await;
     tokio::time::sleep(Duration::from_secs(2)).await;
     fixture.proxy.reset();
     let delay = Action::Release(Duration::from_secs(43_200));

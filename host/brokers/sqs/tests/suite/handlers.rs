@@ -9,7 +9,8 @@ use pumphouse_test_brokers::sqs::SqsProxy;
 use pumphouse_test_support::{from_handler, numbered_headers, within_a_minute};
 use serde_json::{Value, json};
 
-use crate::common::{self, call_raw, connect, sink, unique, url};
+use crate::common::{self, connect, sink, unique};
+use crate::fixture;
 
 against_both!(
     concurrent_messages_share_requests_and_arrive_in_their_natural_form,
@@ -20,7 +21,6 @@ against_both!(
 /// Receives without this crate, as another program would.
 async fn receive_raw(endpoint: &str, queue: &str, count: usize) -> Vec<Value> {
     let receive = json!({
-        "QueueUrl": url(endpoint, queue).await,
         "AttributeNames": ["All"],
         "MessageAttributeNames": ["All"],
         "MaxNumberOfMessages": 10,
@@ -30,7 +30,7 @@ async fn receive_raw(endpoint: &str, queue: &str, count: usize) -> Vec<Value> {
     let mut messages = Vec::new();
     within_a_minute(async {
         while messages.len() < count {
-            let response = call_raw(endpoint, "ReceiveMessage", receive.clone()).await;
+            let response = fixture::call(endpoint, queue, "ReceiveMessage", receive.clone()).await;
             messages.extend(response["Messages"].as_array().into_iter().flatten().cloned());
         }
     })
@@ -101,7 +101,7 @@ async fn a_fifo_queue_gets_a_valid_group_for_any_key(endpoint: &str) {
 
 #[tokio::test]
 async fn a_message_is_refused_only_for_its_own_fault() {
-    let proxy = SqsProxy::start(&common::fauxqs().await).await.unwrap();
+    let proxy = SqsProxy::start(&fixture::fauxqs().await).await.unwrap();
     let sink = sink(&connect(&proxy.endpoint()).await, &unique("partly")).await;
     let publish_two = || publish_all(sink.as_ref(), (0..2).map(|n| from_handler(n, None)));
 
@@ -122,7 +122,7 @@ async fn a_message_is_refused_only_for_its_own_fault() {
 
 #[tokio::test]
 async fn check_finds_what_the_queue_would_refuse() {
-    let sqs = connect(&common::fauxqs().await).await;
+    let sqs = connect(&fixture::fauxqs().await).await;
     let (standard, fifo) =
         (sink(&sqs, &unique("check")).await, sink(&sqs, &unique("c.fifo")).await);
     let message = || from_handler(0, Some("ü"));
@@ -149,7 +149,7 @@ async fn check_finds_what_the_queue_would_refuse() {
 /// Only against ElasticMQ: fauxqs drops `AWSTraceHeader`.
 #[tokio::test]
 async fn p_4_a_trace_continues_even_if_no_attribute_is_free() {
-    let (sqs, queue) = (connect(&common::elasticmq().await).await, unique("traced"));
+    let (sqs, queue) = (connect(&fixture::elasticmq().await).await, unique("traced"));
     let (source, sink) = (common::source(&sqs, &queue).await, sink(&sqs, &queue).await);
     let traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
 

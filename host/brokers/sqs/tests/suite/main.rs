@@ -16,6 +16,8 @@ mod decisions;
 mod delivering;
 mod environment;
 mod faults;
+#[path = "../fixture/mod.rs"]
+mod fixture;
 mod handlers;
 mod provisioning;
 mod publishing;

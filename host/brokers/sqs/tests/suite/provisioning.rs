@@ -8,7 +8,8 @@ use pumphouse_sqs::{
 use pumphouse_test_support::assert_each;
 use serde_json::{Value, json};
 
-use crate::common::{self, LEASE, call_raw, connect, outgoing, receive_one, sink, unique, url};
+use crate::common::{self, LEASE, connect, outgoing, receive_one, sink, unique};
+use crate::fixture::{self, queue_url, set_attribute};
 
 against_both!(
     a_queue_can_be_configured_by_name_url_or_arn,
@@ -22,20 +23,15 @@ fn native(limit: u32, dead_letter: &str) -> Option<NativeRedrive> {
 }
 
 async fn attributes(endpoint: &str, queue: &str) -> Value {
-    let input = json!({ "QueueUrl": url(endpoint, queue).await, "AttributeNames": ["All"] });
-    call_raw(endpoint, "GetQueueAttributes", input).await["Attributes"].clone()
-}
-
-async fn set(endpoint: &str, queue: &str, name: &str, value: String) {
-    let input = json!({ "QueueUrl": url(endpoint, queue).await, "Attributes": { name: value } });
-    call_raw(endpoint, "SetQueueAttributes", input).await;
+    let input = json!({ "AttributeNames": ["All"] });
+    fixture::call(endpoint, queue, "GetQueueAttributes", input).await["Attributes"].clone()
 }
 
 async fn a_queue_can_be_configured_by_name_url_or_arn(endpoint: &str) {
     let (sqs, queue) = (connect(endpoint).await, unique("spelled"));
     let sink = sink(&sqs, &queue).await;
     let arn = attributes(endpoint, &queue).await["QueueArn"].as_str().expect("an ARN").to_owned();
-    for name in [queue.clone(), url(endpoint, &queue).await, arn] {
+    for name in [queue.clone(), queue_url(endpoint, &queue), arn] {
         for provision in [Provision::Create, Provision::Validate, Provision::Assume] {
             let source = sqs.source(SourceSpec::new(&name, provision)).await;
             let source = source.unwrap_or_else(|error| panic!("{name}: {error}"));
@@ -91,10 +87,10 @@ async fn c_15_an_existing_policy_is_never_changed(endpoint: &str) {
 /// Only against fauxqs: ElasticMQ doesn't support retention.
 #[tokio::test]
 async fn a_missing_queue_or_redrive_policy_is_reported() {
-    let endpoint = &common::fauxqs().await;
+    let endpoint = &fixture::fauxqs().await;
     let (sqs, queue, dead) = (connect(endpoint).await, unique("other"), unique("other-dead"));
     sqs.source(SourceSpec::new(&queue, Provision::Create)).await.expect("a source");
-    set(endpoint, &queue, "MessageRetentionPeriod", "3600".into()).await;
+    set_attribute(endpoint, &queue, "MessageRetentionPeriod", "3600").await;
     let properties =
         sqs.properties(&SourceSpec::new(&queue, Provision::Assume)).await.expect("facts");
     assert_eq!(properties.retention, Some(Duration::from_secs(3_600)));
@@ -122,7 +118,7 @@ async fn assume_only_looks_up_the_url(endpoint: &str) {
     let sqs = connect(&proxy.endpoint()).await;
     sqs.source(SourceSpec::new(&queue, Provision::Assume)).await.expect("a source");
     sqs.sink(SinkSpec::new(&queue, Provision::Assume)).await.expect("a sink");
-    let by_url = SourceSpec::new(url(endpoint, &queue).await, Provision::Assume);
+    let by_url = SourceSpec::new(queue_url(endpoint, &queue), Provision::Assume);
     sqs.source(by_url).await.expect("a source");
     let counts: Vec<_> = proxy.counts().into_iter().collect();
     assert_eq!(counts, [("GetQueueUrl".to_owned(), 2)]);
@@ -130,12 +126,12 @@ async fn assume_only_looks_up_the_url(endpoint: &str) {
 
 #[tokio::test]
 async fn a_new_destination_keeps_messages_for_fourteen_days() {
-    let endpoint = common::fauxqs().await;
+    let endpoint = fixture::fauxqs().await;
     let (sqs, queue) = (connect(&endpoint).await, unique("kept"));
     sink(&sqs, &queue).await;
     assert_eq!(attributes(&endpoint, &queue).await["MessageRetentionPeriod"], "1209600");
     // An existing queue isn't changed.
-    set(&endpoint, &queue, "MessageRetentionPeriod", "3600".into()).await;
+    set_attribute(&endpoint, &queue, "MessageRetentionPeriod", "3600").await;
     sink(&sqs, &queue).await;
     assert_eq!(attributes(&endpoint, &queue).await["MessageRetentionPeriod"], "3600");
 }
@@ -157,15 +153,15 @@ async fn an_unavailable_broker_is_retryable() {
 
 #[tokio::test]
 async fn a_sink_notices_a_raised_size_limit() {
-    let endpoint = common::fauxqs().await;
+    let endpoint = fixture::fauxqs().await;
     let (sqs, queue) = (connect(&endpoint).await, unique("raised"));
     sink(&sqs, &queue).await;
-    set(&endpoint, &queue, "MaximumMessageSize", "1024".into()).await;
+    set_attribute(&endpoint, &queue, "MaximumMessageSize", "1024").await;
     let sink = sink(&sqs, &queue).await;
     let large = || outgoing(&"x".repeat(2_000));
     sink.publish(large()).await.expect_err("too large");
 
-    set(&endpoint, &queue, "MaximumMessageSize", "4096".into()).await;
+    set_attribute(&endpoint, &queue, "MaximumMessageSize", "4096").await;
     sink.depth().await.expect("a depth");
     sink.publish(large()).await.expect("published");
 }
@@ -175,12 +171,12 @@ async fn a_sink_notices_a_raised_size_limit() {
 /// again.
 #[tokio::test]
 async fn checking_a_queue_again_updates_the_size_limit_of_its_sinks() {
-    let endpoint = common::fauxqs().await;
+    let endpoint = fixture::fauxqs().await;
     let (sqs, queue) = (connect(&endpoint).await, unique("changed"));
     let sink = sink(&sqs, &queue).await;
 
     for (limit, fits) in [("1024", false), ("4096", true)] {
-        set(&endpoint, &queue, "MaximumMessageSize", limit.into()).await;
+        set_attribute(&endpoint, &queue, "MaximumMessageSize", limit).await;
         sqs.sink(SinkSpec::new(&queue, Provision::Validate)).await.expect("valid");
         assert_eq!(sink.check(&outgoing(&"x".repeat(2_000))).is_ok(), fits, "{limit}");
     }

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use pumphouse_contract::copy::is_dead_letter;
 use pumphouse_contract::ports::{PublishError, publish_copy};
-use pumphouse_sqs::{PACKED, Provision, SinkSpec};
+use pumphouse_sqs::{Provision, SinkSpec};
 use serde_json::{Value, json};
 
 use crate::common::{
-    self, LEASE, ack, call_raw, connect, is_empty, outgoing, receive_one, reject, send, sink,
-    source, unique, url,
+    LEASE, ack, connect, is_empty, outgoing, receive_one, reject, sink, source, unique,
 };
+use crate::fixture::{self, send};
 
 against_both!(
     a_copy_keeps_up_to_ten_typed_attributes,
@@ -60,16 +60,9 @@ async fn c_11_metadata_is_readable_by_other_programs(endpoint: &str) {
     send(endpoint, &queue, json!({ "MessageBody": "body" })).await;
     let original = receive_one(source.as_ref(), LEASE).await;
     sink.publish(reject(&original, "\0 ü \u{ffff}")).await.expect("published");
-    let receive = json!({
-        "QueueUrl": url(endpoint, &dead).await,
-        "MessageAttributeNames": ["All"],
-        "WaitTimeSeconds": 5,
-    });
-    let got = call_raw(endpoint, "ReceiveMessage", receive).await;
-    let message = &got["Messages"][0];
+    let message = fixture::read_one(endpoint, &dead).await;
     assert_eq!(message["Body"], "body");
-    let packed = message["MessageAttributes"][PACKED]["StringValue"].as_str().expect("metadata");
-    let metadata: Value = serde_json::from_str(packed).expect("JSON");
+    let metadata = fixture::metadata_of(&message);
     assert_eq!(metadata["rejectionReason"], "Unacceptable");
     assert_eq!(metadata["rejectionMessage"], "\u{fffd} ü \u{fffd}");
     assert_eq!(metadata["rejectionTimestamp"], "2026-11-30T02:50:14.123Z");
@@ -82,11 +75,10 @@ async fn c_11_metadata_is_readable_by_other_programs(endpoint: &str) {
 /// Only against fauxqs: ElasticMQ doesn't support `MaximumMessageSize`.
 #[tokio::test]
 async fn c_11_a_copy_fits_the_queues_own_size_limit() {
-    let endpoint = &common::fauxqs().await;
+    let endpoint = &fixture::fauxqs().await;
     let (sqs, queue, dead) = (connect(endpoint).await, unique("small"), unique("small-dead"));
     let source = source(&sqs, &queue).await;
-    let limits = json!({ "QueueName": dead, "Attributes": { "MaximumMessageSize": "2048" } });
-    call_raw(endpoint, "CreateQueue", limits).await;
+    fixture::create_queue(endpoint, &dead, json!({ "MaximumMessageSize": "2048" })).await;
     let copies = crate::common::source(&sqs, &dead).await;
     // With `Assume`, the sink doesn't know the limit, so the dead letter shrinks only after the
     // server has refused it. `described` says whether the body leaves room for a shortened
@@ -156,8 +148,7 @@ async fn publishing_to_a_missing_queue_fails_and_does_not_create_it(endpoint: &s
     sink.publish(outgoing("found")).await.expect("published");
     ack(source.as_ref(), &receive_one(source.as_ref(), LEASE).await).await;
     // If the queue is deleted, the error comes back.
-    let gone = json!({ "QueueUrl": url(endpoint, &queue).await });
-    call_raw(endpoint, "DeleteQueue", gone).await;
+    fixture::call(endpoint, &queue, "DeleteQueue", json!({})).await;
     let error = sink.publish(outgoing("lost")).await.expect_err("no queue");
     assert!(matches!(error, PublishError::Missing(..)), "{error}");
 }
@@ -178,7 +169,7 @@ async fn a_depth_counts_waiting_leased_and_delayed_messages(endpoint: &str) {
 /// fauxqs drops the group of a standard queue.
 #[tokio::test]
 async fn a_standard_queue_gets_the_key_as_the_group() {
-    let (sqs, queue) = (connect(&common::elasticmq().await).await, unique("fair"));
+    let (sqs, queue) = (connect(&fixture::elasticmq().await).await, unique("fair"));
     let source = source(&sqs, &queue).await;
     let message = pumphouse_test_support::keyed("text", "alice");
     sink(&sqs, &queue).await.publish(message).await.expect("published");

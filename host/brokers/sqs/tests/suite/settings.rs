@@ -2,14 +2,14 @@
 //! subscription. Runs against fauxqs, an emulator of SQS and SNS.
 
 use pumphouse_sqs::{Provision, SourceSpec, SqsBroker};
+use pumphouse_test_brokers::TcpProxy;
 use pumphouse_test_brokers::sqs::SqsProxy;
-use pumphouse_test_brokers::{TcpProxy, raw};
-use serde_json::json;
 
 use self::Place::{Destination, FifoSource, RedriveTarget, Source, SubscribedSource, Subscription};
-use crate::common::{call_raw, connect, fauxqs, unique, url};
+use crate::common::{connect, unique};
 use crate::decisions::Decision::{self, Missing, Refuses, Unverified, Warns};
 use crate::decisions::{Subject, WORKS};
+use crate::fixture::{self, fauxqs};
 
 /// The queue or subscription on which a test sets the attribute.
 #[derive(Debug, Clone, Copy)]
@@ -90,19 +90,13 @@ async fn set(endpoint: &str, name: &str, place: Place, attribute: &str, value: &
         Destination => "-dead",
         Subscription => return set_on_subscription(endpoint, name, attribute, value).await,
     };
-    let url = url(endpoint, &format!("{name}{suffix}")).await;
-    let input = json!({ "QueueUrl": url, "Attributes": { attribute: value } });
-    call_raw(endpoint, "SetQueueAttributes", input).await;
+    fixture::set_attribute(endpoint, &format!("{name}{suffix}"), attribute, value).await;
 }
 
 async fn set_on_subscription(endpoint: &str, topic: &str, attribute: &str, value: &str) {
-    let topic = format!("arn:aws:sns:us-east-1:000000000000:{topic}");
-    let list =
-        raw::sns(endpoint, "ListSubscriptionsByTopic", &[("TopicArn", &topic)]).await.unwrap();
-    let arn = list.body.split("SubscriptionArn>").nth(1).unwrap().trim_end_matches("</");
+    let arn = &*fixture::subscription_arn(endpoint, topic).await;
     let input = [("SubscriptionArn", arn), ("AttributeName", attribute), ("AttributeValue", value)];
-    let answer = raw::sns(endpoint, "SetSubscriptionAttributes", &input).await.unwrap();
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    fixture::call_sns(endpoint, "SetSubscriptionAttributes", &input).await;
 }
 
 #[tokio::test]
@@ -135,7 +129,7 @@ async fn s_7_the_depth_of_a_redrive_target_that_cannot_be_read_is_unknown() {
 #[tokio::test]
 async fn a_missing_queue_may_be_hidden_or_in_another_region() {
     let (endpoint, name) = (fauxqs().await, unique("absent"));
-    let arn = format!("arn:aws:sqs:us-east-1:000000000000:{name}");
+    let arn = fixture::queue_arn(&name);
     for (queue, expected) in [
         (name, Refuses("in us-east-1, or the host lacks sqs:GetQueueUrl")),
         (arn, Refuses("or the host may not see it")),
@@ -150,14 +144,14 @@ async fn a_queue_must_take_the_largest_message_of_its_topic() {
     let (endpoint, name) = (fauxqs().await, unique("large"));
     let keys = create(&endpoint, &name, SubscribedSource).await;
     set(&endpoint, &name, SubscribedSource, "MaximumMessageSize", "262144").await;
-    let topic = format!("arn:aws:sns:us-east-1:000000000000:{name}");
+    let topic = fixture::topic_arn(&name);
     // The emulator lacks this attribute, so a proxy makes it from another one of the same length.
     let input = [
         ("TopicArn", &*topic),
         ("AttributeName", "DisplayName"),
         ("AttributeValue", "-------1048576"),
     ];
-    assert_eq!(raw::sns(&endpoint, "SetTopicAttributes", &input).await.unwrap().status, 200);
+    fixture::call_sns(&endpoint, "SetTopicAttributes", &input).await;
     let proxy = TcpProxy::start(endpoint.trim_start_matches("http://")).await.unwrap();
     let [old, new] = ["DisplayName</key><value>-------", "MaximumMessageSize</key><value>"];
     proxy.replace_in_answers(old.into(), new.into());

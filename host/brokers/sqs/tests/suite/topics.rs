@@ -13,9 +13,8 @@ use pumphouse_test_brokers::sqs::SqsProxy;
 use pumphouse_test_support::from_handler;
 use serde_json::json;
 
-use crate::common::{
-    self, LEASE, ack, call_raw, connect, is_empty, outgoing, receive_one, send, unique, url,
-};
+use crate::common::{LEASE, ack, connect, is_empty, outgoing, receive_one, unique};
+use crate::fixture::{self, publish, send};
 
 /// Specifies a new queue and a new topic.
 fn topic_spec(stem: &str, envelope: Envelope) -> SourceSpec {
@@ -28,36 +27,28 @@ async fn open(sqs: &Sqs, spec: &SourceSpec) -> Arc<dyn Source> {
     sqs.source(spec.clone()).await.expect("a source")
 }
 
+fn topic(spec: &SourceSpec) -> &str {
+    spec.topic.as_deref().expect("a topic")
+}
+
 fn arn(spec: &SourceSpec) -> String {
-    format!("arn:aws:sns:us-east-1:000000000000:{}", spec.topic.as_deref().expect("a topic"))
+    fixture::topic_arn(topic(spec))
 }
-
-async fn publish(endpoint: &str, parameters: &[(&str, &str)]) {
-    let response = raw::sns(endpoint, "Publish", parameters).await.expect("an answer");
-    assert_eq!(response.status, 200, "{}", response.body);
-}
-
-const ATTRIBUTES: [(&str, &str); 6] = [
-    ("MessageAttributes.entry.1.Name", "kind"),
-    ("MessageAttributes.entry.1.Value.DataType", "String"),
-    ("MessageAttributes.entry.1.Value.StringValue", "order"),
-    ("MessageAttributes.entry.2.Name", "bytes"),
-    ("MessageAttributes.entry.2.Value.DataType", "Binary"),
-    ("MessageAttributes.entry.2.Value.BinaryValue", "AP8="),
-];
 
 #[tokio::test]
 async fn raw_and_enveloped_deliveries_are_decoded_alike() {
-    let endpoint = common::fauxqs().await;
+    let endpoint = fixture::fauxqs().await;
     let sqs = connect(&endpoint).await;
     for envelope in [Envelope::Raw, Envelope::Enveloped] {
         let spec = topic_spec("fed", envelope);
         let source = open(&sqs, &spec).await;
         assert_eq!(source.topic(), spec.topic.as_deref());
-        let topic = arn(&spec);
-        let mut parameters = vec![("TopicArn", topic.as_str()), ("Message", "hello \"ä\"")];
-        parameters.extend(ATTRIBUTES);
-        publish(&endpoint, &parameters).await;
+        let attributes = json!({
+            "kind": { "DataType": "String", "StringValue": "order" },
+            "bytes": { "DataType": "Binary", "BinaryValue": "AP8=" },
+        });
+        let message = json!({ "MessageBody": "hello \"ä\"", "MessageAttributes": attributes });
+        publish(&endpoint, topic(&spec), message).await;
         let got = receive_one(source.as_ref(), LEASE).await;
         assert_eq!(got.undecodable, None);
         assert_eq!(got.message.body, "hello \"ä\"".as_bytes(), "{envelope:?}");
@@ -75,7 +66,7 @@ async fn raw_and_enveloped_deliveries_are_decoded_alike() {
 /// An undecodable message is still delivered, and can be acknowledged.
 #[tokio::test]
 async fn a_body_without_an_envelope_is_undecodable() {
-    let endpoint = common::fauxqs().await;
+    let endpoint = fixture::fauxqs().await;
     let sqs = connect(&endpoint).await;
     let spec = topic_spec("bare", Envelope::Enveloped);
     let source = open(&sqs, &spec).await;
@@ -88,7 +79,7 @@ async fn a_body_without_an_envelope_is_undecodable() {
 
 #[tokio::test]
 async fn creating_a_subscribed_queue_is_idempotent() {
-    let endpoint = common::fauxqs().await;
+    let endpoint = fixture::fauxqs().await;
     let sqs = connect(&endpoint).await;
     for stem in ["twice", "twice.fifo"] {
         let spec = topic_spec(stem, Envelope::Raw);
@@ -96,15 +87,7 @@ async fn creating_a_subscribed_queue_is_idempotent() {
         open(&sqs, &spec).await;
         let validated = SourceSpec { provision: Provision::Validate, ..spec.clone() };
         let source = open(&sqs, &validated).await;
-        let topic = arn(&spec);
-        let parameters = [
-            ("TopicArn", topic.as_str()),
-            ("Message", "once"),
-            ("MessageGroupId", "g"),
-            ("MessageDeduplicationId", "d"),
-        ];
-        let fifo = stem.ends_with(".fifo");
-        publish(&endpoint, if fifo { &parameters } else { &parameters[..2] }).await;
+        publish(&endpoint, topic(&spec), fixture::new_message(stem, "g", "once")).await;
         ack(source.as_ref(), &receive_one(source.as_ref(), LEASE).await).await;
         assert!(is_empty(source.as_ref()).await, "one subscription, so one message");
     }
@@ -121,7 +104,7 @@ async fn differences(sqs: &Sqs, spec: SourceSpec) -> Vec<String> {
 
 #[tokio::test]
 async fn every_difference_of_topic_and_subscription_is_named() {
-    let endpoint = common::fauxqs().await;
+    let endpoint = fixture::fauxqs().await;
     let sqs = connect(&endpoint).await;
     let spec = topic_spec("differs", Envelope::Raw);
     let validate = SourceSpec { provision: Provision::Validate, ..spec.clone() };
@@ -131,8 +114,7 @@ async fn every_difference_of_topic_and_subscription_is_named() {
     let found = differences(&sqs, validate.clone()).await;
     assert!(matches!(found.as_slice(), [one] if one.contains("does not exist")), "{found:?}");
     // The topic exists, but has no subscription and no access to the queue.
-    let topic = [("Name", spec.topic.as_deref().expect("a topic"))];
-    raw::sns(&endpoint, "CreateTopic", &topic).await.expect("an answer");
+    fixture::call_sns(&endpoint, "CreateTopic", &[("Name", topic(&spec))]).await;
     let found = differences(&sqs, validate.clone()).await;
     assert!(
         matches!(found.as_slice(), [policy, subscription]
@@ -155,15 +137,13 @@ async fn every_difference_of_topic_and_subscription_is_named() {
 
 #[tokio::test]
 async fn a_policy_that_denies_the_topic_is_reported() {
-    let endpoint = common::fauxqs().await;
+    let endpoint = fixture::fauxqs().await;
     let (sqs, spec) = (connect(&endpoint).await, topic_spec("denied", Envelope::Raw));
     open(&sqs, &spec).await;
 
     let statement = |effect| json!({ "Effect": effect, "Principal": "*", "Action": "sqs:*" });
     let policy = json!({ "Statement": [statement("Allow"), statement("Deny")] }).to_string();
-    let url = common::url(&endpoint, &spec.queue).await;
-    let input = json!({ "QueueUrl": url, "Attributes": { "Policy": policy } });
-    common::call_raw(&endpoint, "SetQueueAttributes", input).await;
+    fixture::set_attribute(&endpoint, &spec.queue, "Policy", &policy).await;
 
     let found = differences(&sqs, spec).await;
     assert!(matches!(found.as_slice(), [one] if one.contains("Deny")), "{found:?}");
@@ -171,24 +151,15 @@ async fn a_policy_that_denies_the_topic_is_reported() {
 
 #[tokio::test]
 async fn a_filter_policy_reads_the_headers_of_a_published_message() {
-    let endpoint = common::fauxqs().await;
+    let endpoint = fixture::fauxqs().await;
     let sqs = connect(&endpoint).await;
     let (topic, queue) = (unique("events"), unique("filtered"));
     let error = sqs.topic_sink(&topic, Provision::Create).await.err().expect("no subscriber yet");
     assert!(error.to_string().contains("has no subscriber"), "{error}");
-    call_raw(&endpoint, "CreateQueue", json!({ "QueueName": queue })).await;
-    let subscription = [
-        ("TopicArn", &*format!("arn:aws:sns:us-east-1:000000000000:{topic}")),
-        ("Protocol", "sqs"),
-        ("Endpoint", &*format!("arn:aws:sqs:us-east-1:000000000000:{queue}")),
-        ("Attributes.entry.1.key", "FilterPolicy"),
-        // Unlike SNS, the emulator can't filter by a list, so we only check the list's type below.
-        ("Attributes.entry.1.value", r#"{"price": [{"numeric": [">", 100]}]}"#),
-    ];
-    assert_eq!(
-        raw::sns(&endpoint, "Subscribe", &subscription).await.expect("an answer").status,
-        200
-    );
+    fixture::create_queue(&endpoint, &queue, json!({})).await;
+    // Unlike SNS, the emulator can't filter by a list, so we only check the list's type below.
+    let filter = ("FilterPolicy", r#"{"price": [{"numeric": [">", 100]}]}"#);
+    fixture::subscribe(&endpoint, &topic, &queue, filter).await;
 
     let sink = sqs.topic_sink(&topic, Provision::Create).await.expect("a sink");
     for (body, price) in [("cheap", "99"), ("placed", "250")] {
@@ -200,8 +171,8 @@ async fn a_filter_policy_reads_the_headers_of_a_published_message() {
         let message = Outgoing { headers: headers.into_iter().collect(), ..outgoing(body) };
         sink.publish(message).await.expect("published");
     }
-    let receive = json!({ "QueueUrl": url(&endpoint, &queue).await, "MaxNumberOfMessages": 10, "WaitTimeSeconds": 5 });
-    let received = call_raw(&endpoint, "ReceiveMessage", receive).await;
+    let receive = json!({ "MaxNumberOfMessages": 10, "WaitTimeSeconds": 5 });
+    let received = fixture::call(&endpoint, &queue, "ReceiveMessage", receive).await;
     let [message] = &received["Messages"].as_array().expect("messages")[..] else {
         panic!("{received}")
     };
@@ -219,7 +190,7 @@ async fn a_filter_policy_reads_the_headers_of_a_published_message() {
 
 #[tokio::test]
 async fn concurrent_messages_share_requests_and_a_fifo_topic_drops_repeats() {
-    let endpoint = common::fauxqs().await;
+    let endpoint = fixture::fauxqs().await;
     let spec = topic_spec("fed.fifo", Envelope::Raw);
     let source = open(&connect(&endpoint).await, &spec).await;
     let proxy = SqsProxy::start(&endpoint).await.expect("a proxy");
@@ -237,7 +208,7 @@ async fn concurrent_messages_share_requests_and_a_fifo_topic_drops_repeats() {
 
 #[tokio::test]
 async fn p_5_a_message_that_a_topic_or_its_queues_would_refuse_fails_at_the_call() {
-    let sqs = connect(&common::fauxqs().await).await;
+    let sqs = connect(&fixture::fauxqs().await).await;
     let spec = topic_spec("limits", Envelope::Raw);
     open(&sqs, &spec).await;
     let sink = sqs.topic_sink(&arn(&spec), Provision::Validate).await.expect("a sink");
@@ -256,7 +227,7 @@ async fn p_5_a_message_that_a_topic_or_its_queues_would_refuse_fails_at_the_call
 /// message again forever.
 #[tokio::test]
 async fn without_a_known_limit_the_topic_refuses_a_large_message() {
-    let sqs = connect(&common::fauxqs().await).await;
+    let sqs = connect(&fixture::fauxqs().await).await;
     let spec = topic_spec("large", Envelope::Raw);
     open(&sqs, &spec).await;
     let sink = sqs.topic_sink(&arn(&spec), Provision::Assume).await.expect("a sink");
@@ -267,17 +238,14 @@ async fn without_a_known_limit_the_topic_refuses_a_large_message() {
 
 #[tokio::test]
 async fn p_7_a_topic_takes_no_message_while_it_has_no_subscriber() {
-    let endpoint = common::fauxqs().await;
+    let endpoint = fixture::fauxqs().await;
     let (sqs, spec) = (connect(&endpoint).await, topic_spec("left", Envelope::Raw));
     open(&sqs, &spec).await;
     let sink = sqs.topic_sink(&arn(&spec), Provision::Validate).await.expect("a sink");
     sink.publish(outgoing("before")).await.expect("published");
 
-    let list = raw::sns(&endpoint, "ListSubscriptionsByTopic", &[("TopicArn", &arn(&spec))]).await;
-    let list = list.expect("an answer").body;
-    let subscription = list.split(['<', '>']).skip_while(|it| *it != "SubscriptionArn").nth(1);
-    let subscription = [("SubscriptionArn", subscription.expect("a subscription"))];
-    raw::sns(&endpoint, "Unsubscribe", &subscription).await.expect("an answer");
+    let subscription = fixture::subscription_arn(&endpoint, topic(&spec)).await;
+    fixture::call_sns(&endpoint, "Unsubscribe", &[("SubscriptionArn", &subscription)]).await;
     let error = sink.publish(outgoing("meanwhile")).await.expect_err("it would be lost");
     assert!(matches!(error, PublishError::Missing(..)), "{error}");
 

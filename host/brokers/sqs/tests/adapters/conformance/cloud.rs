@@ -23,13 +23,14 @@ use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{Provision, SinkSpec, SourceSpec, Sqs, SqsSettings};
-use pumphouse_test_brokers::{Fauxqs, raw};
+use pumphouse_test_brokers::{Fauxqs, raw, unique};
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 use tokio::time::{sleep, timeout};
 
+use super::fixture::{self, REGION};
 use super::{
-    Attribute, CONFIGURATIONS, REGION, SNS_RAW, SqsMessage, has_topic, read_settings, source_keys,
+    Attribute, CONFIGURATIONS, SNS_RAW, SqsMessage, has_topic, read_settings, source_keys,
     source_spec, to_raw_message,
 };
 use crate::cloud::{BYSTANDER, Service, check_removal};
@@ -159,9 +160,8 @@ impl CloudSqs {
             request = request.message_attributes(name, builder.build()?);
         }
         if queue.ends_with(".fifo") {
-            request = request
-                .message_group_id(message.group)
-                .message_deduplication_id(message.deduplication);
+            request =
+                request.message_group_id(message.group).message_deduplication_id(unique("message"));
         }
         request.send().await?;
         Ok(())
@@ -178,9 +178,8 @@ impl CloudSqs {
             request = request.message_attributes(name, builder.build()?);
         }
         if arn.ends_with(".fifo") {
-            request = request
-                .message_group_id(message.group)
-                .message_deduplication_id(message.deduplication);
+            request =
+                request.message_group_id(message.group).message_deduplication_id(unique("message"));
         }
         request.send().await?;
         Ok(())
@@ -358,7 +357,7 @@ impl Backend for CloudSqs {
 pub(crate) async fn removes_only_its_resources() -> Result<()> {
     let server = Fauxqs::start().await?;
     let endpoint = server.endpoint();
-    raw::sqs(&endpoint, "CreateQueue", &json!({ "QueueName": BYSTANDER })).await?;
+    fixture::create_queue(&endpoint, BYSTANDER, json!({})).await;
 
     let variables = [
         ("AWS_ENDPOINT_URL", endpoint.as_str()),
@@ -375,7 +374,7 @@ async fn list_resources(endpoint: &str) -> Result<BTreeSet<String>> {
     let urls = queues.get("QueueUrls").and_then(Value::as_array).into_iter().flatten();
     let mut names: BTreeSet<_> = urls.filter_map(Value::as_str).map(str::to_owned).collect();
     for action in ["ListTopics", "ListSubscriptions"] {
-        let xml = raw::sns(endpoint, action, &[]).await?.body;
+        let xml = fixture::call_sns(endpoint, action, &[]).await;
         names.extend(xml.split(['<', '>']).filter(|it| it.starts_with("arn:")).map(str::to_owned));
     }
     Ok(names)

@@ -1,10 +1,13 @@
 //! Adapts emulators of SQS to the conformance suite, with messages sent directly or through SNS.
+//! This file is a module of `tests/conformance/tests/brokers`.
 //!
 //! Hosts reach the server through the trial's own proxy, which counts their calls and simulates
 //! failures. The case itself reads queues without the proxy, and sends messages as another program
 //! would.
 
 pub(crate) mod cloud;
+#[path = "../../fixture/mod.rs"]
+mod fixture;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,14 +29,12 @@ use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{Envelope, NativeRedrive, Provision, SinkSpec, SourceSpec, SqsSettings};
 use pumphouse_test_brokers::proxy::RuleBuilder;
 use pumphouse_test_brokers::sqs::{SqsHttp, SqsProxy};
-use pumphouse_test_brokers::{ElasticMq, Fauxqs, Moto, raw};
+use pumphouse_test_brokers::{Moto, raw};
 use serde_json::{Map, Value, json};
 use tokio::process::Command;
-use tokio::sync::OnceCell;
 
-use crate::{decrement, topics};
-
-const REGION: &str = "us-east-1";
+use self::fixture::REGION;
+use crate::decrement;
 
 const OPERATIONS: Operations = Operations {
     receive: "ReceiveMessage",
@@ -71,20 +72,15 @@ const SNS_FIFO: Configuration = Configuration { name: "SNS→SQS FIFO", ..FIFO_Q
 pub(crate) const CONFIGURATIONS: &[Configuration] =
     &[STANDARD_QUEUE, FIFO_QUEUE, SNS_RAW, SNS_ENVELOPED, SNS_FIFO];
 
-static FAUXQS: OnceCell<Fauxqs> = OnceCell::const_new();
-static ELASTICMQ: OnceCell<ElasticMq> = OnceCell::const_new();
-
 pub(crate) fn add(suite: &mut Suite, configuration: Configuration) {
     suite.add_on(configuration, "fauxqs", move || async move {
-        let server = FAUXQS.get_or_try_init(Fauxqs::start).await?;
-        Sqs::connect(configuration, server.endpoint()).await
+        Sqs::connect(configuration, fixture::fauxqs().await).await
     });
 
     // ElasticMQ has no SNS.
     if !has_topic(configuration) {
         suite.add_on(configuration, "elasticmq", move || async move {
-            let server = ELASTICMQ.get_or_try_init(ElasticMq::start).await?;
-            Sqs::connect(configuration, server.endpoint()).await
+            Sqs::connect(configuration, fixture::elasticmq().await).await
         });
     }
 }
@@ -125,18 +121,6 @@ impl Sqs {
         }))
     }
 
-    async fn create_limited(&self, queue: &str, bytes: u32) -> Result<()> {
-        let mut attributes = json!({ "MaximumMessageSize": bytes.to_string() });
-        if let Some(attributes) = attributes.as_object_mut()
-            && queue.ends_with(".fifo")
-        {
-            attributes.insert("FifoQueue".to_owned(), "true".into());
-        }
-        self.call("CreateQueue", json!({ "QueueName": queue, "Attributes": attributes })).await?;
-        self.has_size_limit.store(true, SeqCst);
-        Ok(())
-    }
-
     /// Starts a proxy rule for the hosts' requests with this operation and queue.
     fn on(&self, operation: &str, queue: String) -> RuleBuilder<'_, SqsHttp> {
         self.proxy.on(operation).when(move |request| names_queue(request, &queue))
@@ -152,12 +136,6 @@ impl Sqs {
         ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         Ok(serde_json::from_slice(&output.stdout)?)
     }
-
-    async fn call(&self, operation: &str, input: Value) -> Result<Value> {
-        let answer = raw::sqs(&self.endpoint, operation, &input).await?;
-        ensure!(answer.status == 200, "{operation} failed with {}: {}", answer.status, answer.body);
-        Ok(answer.body)
-    }
 }
 
 #[async_trait]
@@ -170,8 +148,7 @@ impl Backend for Sqs {
         // A host learns a queue's size limit only by validating the queue, so cases with a limit
         // need `validate`.
         let provision = if self.has_size_limit.load(SeqCst) { "validate" } else { "assume" };
-        let endpoint = self.proxy.endpoint();
-        format!("region = '{REGION}'\nendpoint = '{endpoint}'\nprovision = '{provision}'")
+        format!("{}\nprovision = '{provision}'", fixture::connection_keys(&self.proxy.endpoint()))
     }
 
     fn source_keys(&self, names: &QueueNames, role: Role) -> String {
@@ -204,7 +181,9 @@ impl Backend for Sqs {
 
     async fn create(&self, names: &QueueNames, options: QueueOptions) -> Result<()> {
         if let Some(bytes) = options.dead_letter_bytes {
-            self.create_limited(&names.of(Role::DeadLetter), bytes).await?;
+            let attributes = json!({ "MaximumMessageSize": bytes.to_string() });
+            fixture::create_queue(&self.endpoint, &names.of(Role::DeadLetter), attributes).await;
+            self.has_size_limit.store(true, SeqCst);
         }
         self.client
             .source(source_spec(self.configuration, names, options, Provision::Create))
@@ -263,23 +242,13 @@ impl Backend for Sqs {
     }
 
     async fn send(&self, names: &QueueNames, message: Outgoing) -> Result<()> {
-        let sent = SqsMessage::new(message)?;
-        if has_topic(self.configuration) {
-            return topics::publish(&self.endpoint, &names.named("topic"), sent).await;
-        }
         let queue = names.of(Role::Source);
-        let mut input = json!({
-            "QueueUrl": format!("{}/000000000000/{queue}", self.endpoint),
-            "MessageBody": sent.body,
-            "MessageAttributes": sent.attributes.iter().map(Attribute::json).collect::<Map<_, _>>(),
-        });
-        if let Some(input) = input.as_object_mut()
-            && queue.ends_with(".fifo")
-        {
-            input.insert("MessageGroupId".to_owned(), sent.group.into());
-            input.insert("MessageDeduplicationId".to_owned(), sent.deduplication.into());
+        let message = SqsMessage::new(message)?.to_json(&queue);
+        if has_topic(self.configuration) {
+            fixture::publish(&self.endpoint, &names.named("topic"), message).await;
+        } else {
+            fixture::send(&self.endpoint, &queue, message).await;
         }
-        self.call("SendMessage", input).await?;
         Ok(())
     }
 
@@ -324,13 +293,7 @@ impl Backend for Sqs {
     }
 
     async fn read_raw(&self, queue: &str) -> Result<Option<RawMessage>> {
-        let input = json!({
-            "QueueUrl": format!("{}/000000000000/{queue}", self.endpoint),
-            "WaitTimeSeconds": 2,
-            "MessageAttributeNames": ["All"],
-        });
-        let answer = self.call("ReceiveMessage", input).await?;
-        let message = answer.pointer("/Messages/0").context("the queue is empty")?;
+        let message = fixture::read_one(&self.endpoint, queue).await;
         let text = |pointer: &str| message.pointer(pointer).and_then(Value::as_str);
         to_raw_message(text("/Body"), text("/MessageAttributes/pumphouse/StringValue")).map(Some)
     }
@@ -398,18 +361,17 @@ fn names_queue(request: &Value, queue: &str) -> bool {
 
 /// A message as another program sends it. A body that isn't text is base64, and an attribute says
 /// so.
-pub(super) struct SqsMessage {
-    pub(super) body: String,
-    pub(super) attributes: Vec<Attribute>,
-    pub(super) group: String,
-    pub(super) deduplication: String,
+struct SqsMessage {
+    body: String,
+    attributes: Vec<Attribute>,
+    group: String,
 }
 
-pub(super) struct Attribute {
-    pub(super) name: String,
-    pub(super) data_type: &'static str,
+struct Attribute {
+    name: String,
+    data_type: &'static str,
     /// The value as text. A binary value is in base64.
-    pub(super) value: String,
+    value: String,
 }
 
 impl Attribute {
@@ -422,14 +384,9 @@ impl Attribute {
         Self { name: name.to_owned(), data_type, value }
     }
 
-    /// The name of the field that contains the value.
-    pub(super) fn field(&self) -> &'static str {
-        if self.data_type == "Binary" { "BinaryValue" } else { "StringValue" }
-    }
-
     fn json(&self) -> (String, Value) {
-        let value = json!({ "DataType": self.data_type, self.field(): self.value });
-        (self.name.clone(), value)
+        let field = if self.data_type == "Binary" { "BinaryValue" } else { "StringValue" };
+        (self.name.clone(), json!({ "DataType": self.data_type, field: self.value }))
     }
 }
 
@@ -447,12 +404,13 @@ impl SqsMessage {
             }
         };
         let group = message.ordering_key.unwrap_or_else(|| "none".to_owned());
-        Ok(Self { body, attributes, group, deduplication: unique() })
+        Ok(Self { body, attributes, group })
     }
-}
 
-/// Returns a unique deduplication id.
-fn unique() -> String {
-    static NEXT: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(0);
-    format!("m{}", NEXT.fetch_add(1, std::sync::atomic::Ordering::Relaxed))
+    #[expect(clippy::indexing_slicing, reason = "adds a field to a JSON object")]
+    fn to_json(&self, destination: &str) -> Value {
+        let mut message = fixture::new_message(destination, &self.group, &self.body);
+        message["MessageAttributes"] = self.attributes.iter().map(Attribute::json).collect();
+        message
+    }
 }
