@@ -16,7 +16,6 @@ mod common;
 mod fixture;
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -36,7 +35,7 @@ use tokio::process::Command;
 use tokio::sync::OnceCell;
 
 use crate::common::Streams;
-use crate::fixture::Server;
+use crate::fixture::{Server, new_url_file};
 
 const STREAMS: Configuration = Configuration {
     max_headers: 100,
@@ -85,14 +84,12 @@ struct Trial {
 
 impl Trial {
     async fn connect(server: &Server) -> Result<Box<dyn Backend>> {
-        let (url, url_file) = (server.url(), NamedTempFile::new()?);
-        fs::write(&url_file, &url)?;
-
+        let url = server.url();
         let config =
             AsyncConnectionConfig::new().set_connection_timeout(None).set_response_timeout(None);
         let client = redis::Client::open(&*url)?;
         let connection = client.get_multiplexed_async_connection_with_config(&config).await?;
-        Ok(Box::new(Self { url, url_file: Arc::new(url_file), connection }))
+        Ok(Box::new(Self { url_file: Arc::new(new_url_file(&url)), url, connection }))
     }
 
     async fn query<T: FromRedisValue>(&self, command: &Cmd) -> Result<T> {

@@ -3,15 +3,12 @@
 #[path = "../fixture/mod.rs"]
 mod fixture;
 
-use std::fs;
-
 use pumphouse_e2e::script::done;
 use pumphouse_e2e::{Host, TIMEOUT, TestEnv};
-use pumphouse_test_brokers::{Network, TcpProxy};
+use pumphouse_test_brokers::Network;
 use serde_json::Value;
-use tempfile::NamedTempFile;
 
-use self::fixture::Server;
+use self::fixture::{Route, Server};
 use crate::common::{
     Broker, RECOVERY_TIMEOUT, assert_example_copies, block_on, example_orders, read_example,
     start_example, wait_for_example_orders,
@@ -28,9 +25,7 @@ pumphouse_e2e::tests! {
 /// Each test has its own server.
 pub(crate) struct Redis {
     server: Server,
-    /// Has the URL of the proxy.
-    url_file: NamedTempFile,
-    proxy: TcpProxy,
+    route: Route,
 }
 
 impl Broker for Redis {
@@ -39,14 +34,11 @@ impl Broker for Redis {
 
     fn new() -> Self {
         let server = block_on(Server::start("redis", &[]));
-        let proxy = block_on(TcpProxy::start(&server.address())).unwrap();
-        let url_file = NamedTempFile::new().unwrap();
-        fs::write(&url_file, format!("redis://{}", proxy.address())).unwrap();
-        Self { server, url_file, proxy }
+        Self { route: block_on(server.start_proxy()), server }
     }
 
     fn section(&self) -> String {
-        format!("[redis]\nurl.file = {:?}\nprovision = \"create\"\n", self.url_file.path())
+        format!("[redis]\nurl.file = {:?}\nprovision = \"create\"\n", self.route.url_file.path())
     }
 
     fn subscription_keys(&self, source: &str) -> String {
@@ -63,7 +55,7 @@ impl Broker for Redis {
     }
 
     fn network(&self) -> &Network {
-        self.proxy.network()
+        self.route.proxy.network()
     }
 
     fn open_receives(&self) -> u64 {

@@ -5,15 +5,12 @@
 #[path = "../fixture/mod.rs"]
 mod fixture;
 
-use std::fs;
-
 use parking_lot::Mutex;
 use pumphouse_e2e::TestEnv;
-use pumphouse_test_brokers::{Network, TcpProxy};
+use pumphouse_test_brokers::Network;
 use serde_json::Value;
-use tempfile::NamedTempFile;
 
-use self::fixture::Server;
+use self::fixture::{Route, Server};
 use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, Stored, text_fields};
 use crate::common::block_on;
 use crate::features::Features;
@@ -32,27 +29,15 @@ struct Redis {
     events: Route,
 }
 
-/// A proxy, and a file with its URL.
-struct Route {
-    proxy: TcpProxy,
-    url_file: NamedTempFile,
-}
-
 fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
     let name = if features.hosts == 2 { "valkey" } else { "redis" };
     // By default, a crash may lose the writes of the last second.
     let server = block_on(Server::start(name, &["--appendfsync", "always"]));
-    let [main, events] = [(); 2].map(|()| {
-        let proxy = block_on(TcpProxy::start(&server.address())).unwrap();
-        let url_file = NamedTempFile::new().unwrap();
-        fs::write(&url_file, format!("redis://{}", proxy.address())).unwrap();
-        Route { proxy, url_file }
-    });
     Box::new(Redis {
-        server: Mutex::new(server),
         starts_at_latest: features.starts_at_latest(),
-        main,
-        events,
+        main: block_on(server.start_proxy()),
+        events: block_on(server.start_proxy()),
+        server: Mutex::new(server),
     })
 }
 

@@ -13,6 +13,8 @@ use pumphouse_pump::SystemClock;
 use pumphouse_redis::RedisBroker;
 use tempfile::NamedTempFile;
 
+use crate::fixture::new_url_file;
+
 pub(crate) const SOURCE: &str = "stream = 'orders', group = 'work', start = 'earliest'";
 
 /// A configuration with these keys in `[redis]` and in `source.redis`. Its handler may publish to
@@ -44,9 +46,7 @@ impl Streams {
 
     /// The arguments after the URL are those of [`config`].
     pub(crate) async fn with(url: &str, section: &str, source: &str, dead_letters: &str) -> Self {
-        let url_file = NamedTempFile::new().expect("a file");
-        fs::write(&url_file, url).expect("the URL is written");
-        Self::with_url_file(Arc::new(url_file), section, source, dead_letters).await
+        Self::with_url_file(Arc::new(new_url_file(url)), section, source, dead_letters).await
     }
 
     /// Like `with`, but the URL is in `url_file`. Each new connection reads that file, so the
