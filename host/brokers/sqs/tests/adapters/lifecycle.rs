@@ -55,7 +55,7 @@ impl Broker for Sqs {
     }
 
     fn section(&self) -> String {
-        format!("[sqs]\n{}\nprovision = 'create'\n", connection_keys(&self.proxy.endpoint()))
+        format!("[sqs]\n{}\nprovision = \"create\"\n", connection_keys(&self.proxy.endpoint()))
     }
 
     fn subscription_keys(&self, source: &str) -> String {
@@ -175,7 +175,7 @@ fn equal_queue_names_on_two_servers_stay_apart() {
     };
     let config = [
         sqs.section(),
-        format!("[sqs.connections.other]\n{}\nprovision = 'create'\n", connection_keys(&other)),
+        format!("[sqs.connections.other]\n{}\nprovision = \"create\"\n", connection_keys(&other)),
         handler("10s"),
         subscription("first", ""),
         subscription("second", "connection = \"other\","),
