@@ -50,7 +50,7 @@ fn text<'a>(object: &'a Value, key: &str) -> Option<&'a str> {
     object.get(key)?.as_str()
 }
 
-/// Joins all Rust files in and below the folder.
+/// Joins all Rust files in and below the folder, and those that they include with `#[path]`.
 fn read_code(folder: &Path) -> Result<String> {
     let context = || format!("can't read the code in {}", folder.display());
 
@@ -60,8 +60,22 @@ fn read_code(folder: &Path) -> Result<String> {
         if path.is_dir() {
             code += &read_code(&path)?;
         } else if path.extension().is_some_and(|extension| extension == "rs") {
-            code += &fs::read_to_string(&path).with_context(context)?;
+            let text = fs::read_to_string(&path).with_context(context)?;
+            code += &read_included(folder, &text)?;
+            code += &text;
         }
+    }
+    Ok(code)
+}
+
+/// The code of the modules that a file in this folder includes with `#[path]`.
+fn read_included(folder: &Path, text: &str) -> Result<String> {
+    let mut code = String::new();
+    for path in text.lines().filter_map(|it| it.strip_prefix("#[path = \"")?.strip_suffix("\"]")) {
+        code += &match path.strip_suffix("/mod.rs") {
+            Some(module) => read_code(&folder.join(module))?,
+            None => fs::read_to_string(folder.join(path)).context(path.to_owned())?,
+        };
     }
     Ok(code)
 }

@@ -12,14 +12,19 @@
 mod cloud;
 mod embedded;
 #[cfg(feature = "kafka")]
+#[path = "../../../../host/brokers/kafka/tests/adapters/conformance/mod.rs"]
 mod kafka;
 #[cfg(feature = "pgmq")]
+#[path = "../../../../host/brokers/pgmq/tests/adapters/conformance.rs"]
 mod pgmq;
 #[cfg(feature = "pubsub")]
+#[path = "../../../../host/brokers/pubsub/tests/adapters/conformance/mod.rs"]
 mod pubsub;
 #[cfg(feature = "rabbitmq")]
+#[path = "../../../../host/brokers/rabbitmq/tests/adapters/conformance.rs"]
 mod rabbitmq;
 #[cfg(feature = "rocketmq")]
+#[path = "../../../../host/brokers/rocketmq/tests/adapters/conformance/mod.rs"]
 mod rocketmq;
 #[cfg(feature = "sqs")]
 #[path = "../../../../host/brokers/sqs/tests/adapters/conformance/mod.rs"]

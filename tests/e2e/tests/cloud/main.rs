@@ -15,17 +15,22 @@
 mod common;
 mod google;
 mod hosts;
+#[path = "../../../../host/brokers/kafka/tests/adapters/lifecycle.rs"]
 mod kafka;
 mod lambda;
 mod lifecycle;
+#[path = "../../../../host/brokers/pgmq/tests/adapters/lifecycle.rs"]
 mod pgmq;
 mod plans;
 mod postgres_sign_in;
+#[path = "../../../../host/brokers/pubsub/tests/adapters/lifecycle.rs"]
 mod pubsub;
+#[path = "../../../../host/brokers/rabbitmq/tests/adapters/lifecycle.rs"]
 mod rabbitmq;
 #[path = "../../../../host/brokers/redis/tests/adapters/lifecycle.rs"]
 mod redis;
 mod rehearsal;
+#[path = "../../../../host/brokers/rocketmq/tests/adapters/lifecycle.rs"]
 mod rocketmq;
 #[path = "../../../../host/brokers/sqs/tests/adapters/lifecycle.rs"]
 mod sqs;

@@ -3,12 +3,17 @@
 //! directly.
 
 mod embedded;
+#[path = "../../../../../host/brokers/kafka/tests/adapters/random.rs"]
 mod kafka;
+#[path = "../../../../../host/brokers/pgmq/tests/adapters/random.rs"]
 mod pgmq;
+#[path = "../../../../../host/brokers/pubsub/tests/adapters/random.rs"]
 mod pubsub;
+#[path = "../../../../../host/brokers/rabbitmq/tests/adapters/random.rs"]
 mod rabbitmq;
 #[path = "../../../../../host/brokers/redis/tests/adapters/random.rs"]
 mod redis;
+#[path = "../../../../../host/brokers/rocketmq/tests/adapters/random.rs"]
 mod rocketmq;
 #[path = "../../../../../host/brokers/sqs/tests/adapters/random.rs"]
 mod sqs;

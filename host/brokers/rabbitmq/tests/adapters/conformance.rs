@@ -107,7 +107,7 @@ impl Rabbitmq {
 
     /// Calls a function of `samples.py`.
     async fn run_client(&self, call: &str) -> Result<Vec<Sample>> {
-        let code = format!("{}\nprint(json.dumps({call}))", include_str!("rabbitmq/samples.py"));
+        let code = format!("{}\nprint(json.dumps({call}))", include_str!("samples.py"));
         Ok(serde_json::from_str(&self.server.pika(&code).await?)?)
     }
 
@@ -141,7 +141,7 @@ impl Backend for Rabbitmq {
         for role in [Role::DeadLetter, Role::Invalid] {
             self.create_queue(&names.of(role)).await?;
         }
-        let Some(deliveries) = options.native.filter(|_| !self.is_classic) else {
+        let (Some(deliveries), false) = (options.native, self.is_classic) else {
             return self.create_queue(&source).await;
         };
 

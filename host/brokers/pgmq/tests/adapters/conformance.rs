@@ -83,7 +83,7 @@ struct Queues {
 impl Queues {
     /// Calls a function of `samples.py`.
     async fn run_client(&self, call: &str) -> Result<Vec<Sample>> {
-        let code = format!("{}\nprint(json.dumps({call}))", include_str!("pgmq/samples.py"));
+        let code = format!("{}\nprint(json.dumps({call}))", include_str!("samples.py"));
         Ok(serde_json::from_str(&run_pgmq_client(&self.database.url, &code).await?)?)
     }
 }
