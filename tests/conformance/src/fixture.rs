@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use async_trait::async_trait;
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{
     Action, Ordering as Order, ReceiveRequest, Settlement, Sink, Source,
@@ -19,7 +20,6 @@ use tokio::time::sleep;
 
 use crate::backend::{Backend, QueueNames, QueueOptions, QueueSettings, Role};
 use crate::configuration::{Configuration, Dispatch};
-use crate::host::{Host, HostOptions};
 use crate::retry::CountTooHigh;
 use crate::shared::Shared;
 use crate::stalls::Stalls;
@@ -33,6 +33,19 @@ const POLL_INTERVAL: Duration = Duration::from_millis(15);
 /// back within [`TIMEOUT`].
 pub(crate) const INSPECTION_LEASE: Duration = Duration::from_secs(30);
 
+/// What a fixture needs of its hosts at the end of a trial.
+#[async_trait]
+pub(crate) trait TrialHost: Send + Sync {
+    /// Stops the host and its workers.
+    async fn close(&self);
+
+    /// Fails if one of its workers runs unconfined.
+    fn ensure_confined(&self) -> Result<()>;
+
+    /// Describes what the host saw.
+    fn history(&self) -> String;
+}
+
 #[derive(Clone)]
 pub(crate) struct Fixture(Arc<Inner>);
 
@@ -43,7 +56,7 @@ struct Inner {
     prefix: String,
     backend: Box<dyn Backend>,
     next_number: AtomicU32,
-    hosts: Mutex<Vec<Arc<Host>>>,
+    hosts: Mutex<Vec<Arc<dyn TrialHost>>>,
     stalls: Arc<Stalls>,
     high_count: OnceLock<CountTooHigh>,
 }
@@ -99,7 +112,7 @@ impl Fixture {
     }
 
     pub(crate) fn ensure_confined(&self) -> Result<()> {
-        self.0.hosts.lock().iter().try_for_each(|host| host.workers.ensure_confined())
+        self.0.hosts.lock().iter().try_for_each(|host| host.ensure_confined())
     }
 
     pub(crate) fn address(&self, queue: &str) -> Address {
@@ -131,16 +144,15 @@ impl Fixture {
         Queues { fixture: self.clone(), names }
     }
 
-    pub(crate) fn register_host(&self, host: &Arc<Host>) {
-        self.0.hosts.lock().push(host.clone());
+    pub(crate) fn register_host(&self, host: Arc<dyn TrialHost>) {
+        self.0.hosts.lock().push(host);
     }
 
     /// Stops the remaining hosts, also after a failure.
     pub(crate) async fn close(&self) {
         let hosts = std::mem::take(&mut *self.0.hosts.lock());
         for host in hosts {
-            host.abort().await;
-            host.workers.sandbox.shutdown();
+            host.close().await;
         }
         self.backend().close().await;
     }
@@ -170,11 +182,6 @@ impl Queues {
 
     fn backend(&self) -> &dyn Backend {
         self.fixture.backend()
-    }
-
-    /// Starts a host with its own source and sinks.
-    pub(crate) async fn start_host(&self, options: HostOptions) -> Result<Arc<Host>> {
-        Host::start(self, options).await
     }
 
     /// Sends a message whose body is a command for the test handler. The tag names the message and

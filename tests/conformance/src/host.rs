@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
+use async_trait::async_trait;
 use pumphouse_broker_common::Brokers;
 use pumphouse_config::Config;
 use pumphouse_contract::Outgoing;
@@ -22,7 +23,7 @@ use tracing::Level;
 
 use crate::backend::{Fault, Role};
 use crate::faulty_broker::{Faults, FaultyBroker};
-use crate::fixture::{Queues, TIMEOUT, wait_until};
+use crate::fixture::{Queues, TIMEOUT, TrialHost, wait_until};
 use crate::logs::{self, Line};
 pub(crate) use crate::options::HostOptions;
 use crate::options::{PLAN, Plan};
@@ -51,6 +52,13 @@ pub(crate) struct Host {
     earlier_lines: usize,
     is_stopped: AtomicBool,
     _directory: TempDir,
+}
+
+impl Queues {
+    /// Starts a host with its own source and sinks.
+    pub(crate) async fn start_host(&self, options: HostOptions) -> Result<Arc<Host>> {
+        Host::start(self, options).await
+    }
 }
 
 impl Host {
@@ -128,7 +136,7 @@ impl Host {
             is_stopped: AtomicBool::new(false),
             _directory: directory,
         });
-        queues.fixture.register_host(&host);
+        queues.fixture.register_host(host.clone());
         Ok(host)
     }
 
@@ -256,9 +264,20 @@ impl Host {
             &self.source.faults.fail_releases,
         );
     }
+}
 
-    /// Describes what happened, for the error message of a failed trial.
-    pub(crate) fn history(&self) -> String {
+#[async_trait]
+impl TrialHost for Host {
+    async fn close(&self) {
+        self.abort().await;
+        self.workers.sandbox.shutdown();
+    }
+
+    fn ensure_confined(&self) -> Result<()> {
+        self.workers.ensure_confined()
+    }
+
+    fn history(&self) -> String {
         let mut history = format!("host {}: calls", self.name);
         for Call { tag, handler, count, ended, .. } in self.calls.all() {
             let ended = ended.map_or_else(|| "running".to_owned(), |(_, result)| result);

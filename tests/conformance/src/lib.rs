@@ -63,7 +63,7 @@ pub use backend::{
 };
 pub use cloud::{CloudRun, Resources};
 pub use configuration::{Configuration, DeliveryLimit, Dispatch};
-pub use results::{Mark, Results, Row};
+pub use results::{Mark, Results};
 pub use suite::Suite;
 pub use table::{is_selected, run_with_table};
 pub use workers::run_if_worker;

@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anyhow::{Result, ensure};
 use parking_lot::Mutex;
 
-use crate::cases;
 use crate::configuration::{Configuration, Dispatch};
 
 /// The result of a case for one configuration and dispatch mode. The variants go from best to
@@ -20,17 +19,6 @@ pub enum Mark {
     NotApplicable,
     /// A trial failed.
     Failed,
-}
-
-/// A case, as a row of the table.
-#[derive(Debug, Clone)]
-pub struct Row {
-    /// The number of the rule, and the name of the case.
-    pub title: String,
-    /// What the case tests.
-    pub statement: &'static str,
-    /// Why the case doesn't apply to the configurations that have the result `NotApplicable`.
-    pub exemption: Option<&'static str>,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -66,21 +54,11 @@ impl Results {
         self.is_filtered
     }
 
-    /// All cases, sorted by rule.
-    pub fn rows(&self) -> Vec<Row> {
-        let to_row = |case: &cases::Case| Row {
-            title: case.title(),
-            statement: case.statement,
-            exemption: case.exemption,
-        };
-        cases::all().iter().map(to_row).collect()
-    }
-
     /// Returns the result of a case for the configuration with this name. If it ran on several
     /// servers, this is the worst of their results. `None` if no trial ran.
-    pub fn mark(&self, row: &Row, configuration: &str, dispatch: Dispatch) -> Option<Mark> {
+    pub fn mark(&self, title: &str, configuration: &str, dispatch: Dispatch) -> Option<Mark> {
         let cell =
-            Cell { title: row.title.clone(), configuration: configuration.to_owned(), dispatch };
+            Cell { title: title.to_owned(), configuration: configuration.to_owned(), dispatch };
         self.marks.lock().get(&cell).copied()
     }
 

@@ -8,7 +8,7 @@ use std::process::{Command, ExitCode};
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::{Configuration, Dispatch, Mark, Results, Suite};
+use crate::{Configuration, Dispatch, Mark, Results, Suite, cases};
 
 const HEAD: &str = include_str!("texts/head.md");
 const CALLS: &str = include_str!("texts/calls.md");
@@ -164,10 +164,11 @@ fn commit_rows(
     commit: &str,
     fallback: &Committed,
 ) -> String {
-    let cases = results.rows();
+    let cases = cases::all();
     let to_row = |it: &&str| {
-        let has_run =
-            cases.iter().all(|case| results.mark(case, it, Dispatch::Sequential).is_some());
+        let has_run = cases
+            .iter()
+            .all(|case| results.mark(&case.title(), it, Dispatch::Sequential).is_some());
         let commit = if has_run { commit } else { fallback.text(it, "commit") };
         format!("| {it} | {commit} |\n")
     };
@@ -188,14 +189,15 @@ fn render(results: &Results, configurations: &[&str], fallback: &Committed) -> S
 fn rules_table(results: &Results, configurations: &[&str], fallback: &Committed) -> String {
     let mut table = row("rule | statement", configurations, str::to_owned);
     table += &row("--- | ---", configurations, |_| ":-:".to_owned());
-    for case in results.rows() {
+    for case in cases::all() {
+        let title = case.title();
         let exemption = case.exemption.map(|why| format!(" (° {why})")).unwrap_or_default();
-        let start = format!("{} | {}{exemption}", case.title, case.statement);
+        let start = format!("{title} | {}{exemption}", case.statement);
         table += &row(&start, configurations, |it| {
-            let mut fallbacks = fallback.text(&case.title, it).split(' ');
+            let mut fallbacks = fallback.text(&title, it).split(' ');
             let symbols = Dispatch::BOTH.map(|dispatch| {
                 let fallback = fallbacks.next().unwrap_or(NOT_RUN);
-                results.mark(&case, it, dispatch).map(symbol).unwrap_or(fallback)
+                results.mark(&title, it, dispatch).map(symbol).unwrap_or(fallback)
             });
             symbols.join(" ")
         });

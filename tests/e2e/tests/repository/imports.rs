@@ -2,11 +2,8 @@
 //! submodules may use each other.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 
-use pumphouse_e2e::root;
-
-use crate::dependencies::files_in;
+use crate::pages::{File, text_files};
 
 /// A module or an item, such as `["source", "state"]`.
 type Name = Vec<String>;
@@ -16,14 +13,13 @@ type Crate = BTreeMap<Name, Vec<Name>>;
 #[test]
 fn no_files_import_each_other() {
     let mut crates = BTreeMap::<String, Crate>::new();
-    for path in ["host", "xtask"].into_iter().flat_map(|folder| files_in(&root().join(folder))) {
-        let name = path.strip_prefix(root()).unwrap().to_str().unwrap();
-        let Some((folder, file)) = name.strip_suffix(".rs").and_then(|it| it.split_once("/src/"))
+    for File { path, text } in text_files() {
+        let Some((folder, file)) = path.strip_suffix(".rs").and_then(|it| it.split_once("/src/"))
         else {
             continue;
         };
         let module = file.split('/').filter(|part| !["lib", "main", "mod"].contains(part));
-        let imports = read_imports(&fs::read_to_string(&path).unwrap());
+        let imports = read_imports(&text);
         crates.entry(folder.into()).or_default().insert(module.map(Into::into).collect(), imports);
     }
 

@@ -77,14 +77,14 @@ fn links_and_headings_are_read_as_github_reads_them() {
     assert_eq!(Vec::from_iter(paths_in_docs(comment)), ["docs/tutorial.md"]);
 }
 
-struct File {
+pub(crate) struct File {
     /// Relative to the repository.
-    path: String,
-    text: String,
+    pub(crate) path: String,
+    pub(crate) text: String,
 }
 
 /// The text files that Git tracks.
-fn text_files() -> Vec<File> {
+pub(crate) fn text_files() -> Vec<File> {
     let output = Command::new("git").args(["ls-files", "-z"]).current_dir(root()).output().unwrap();
     let paths = String::from_utf8(output.stdout).unwrap();
     assert!(!paths.is_empty(), "git lists no files: {}", String::from_utf8_lossy(&output.stderr));
