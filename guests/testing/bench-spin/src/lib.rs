@@ -3,6 +3,7 @@
 
 #![cfg(target_family = "wasm")]
 
+#[allow(clippy::all, reason = "generated")]
 mod bindings;
 
 use std::env;

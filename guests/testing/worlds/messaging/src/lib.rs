@@ -2,6 +2,7 @@
 
 #![cfg(target_family = "wasm")]
 
+#[allow(clippy::all, reason = "generated")]
 mod bindings;
 
 use bindings::exports::wasi::messaging::incoming_handler::Guest;

@@ -2,6 +2,7 @@
 
 #![cfg(target_family = "wasm")]
 
+#[allow(clippy::all, reason = "generated")]
 mod bindings;
 
 use bindings::fermyon::spin_sqs::sqs_types::MessageAttributeValue;
