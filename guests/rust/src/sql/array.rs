@@ -1,16 +1,6 @@
 //! PostgreSQL's text format for arrays, such as `{{1,NULL},{"a \"b\"",c}}`.
 
-use super::Value;
-
-pub(super) fn join(items: Vec<Value>) -> String {
-    let items = items.into_iter().map(|item| match item {
-        Value::Array(inner) => join(inner),
-        item => item.into_text().map_or("NULL".to_owned(), |text| quote(&text)),
-    });
-    format!("{{{}}}", items.collect::<Vec<_>>().join(","))
-}
-
-fn quote(text: &str) -> String {
+pub(super) fn quote(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 

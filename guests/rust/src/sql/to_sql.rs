@@ -67,9 +67,17 @@ impl Value {
                 let digits = halves.filter_map(|half| char::from_digit(half.into(), 16));
                 Some("\\x".chars().chain(digits).collect())
             }
-            Self::Array(items) => Some(array::join(items)),
+            Self::Array(items) => Some(join_array(items)),
         }
     }
+}
+
+fn join_array(items: Vec<Value>) -> String {
+    let items = items.into_iter().map(|item| match item {
+        Value::Array(inner) => join_array(inner),
+        item => item.into_text().map_or("NULL".to_owned(), |text| array::quote(&text)),
+    });
+    format!("{{{}}}", items.collect::<Vec<_>>().join(","))
 }
 
 macro_rules! with_display {

@@ -24,9 +24,9 @@ fn no_files_import_each_other() {
     }
 
     assert!(crates.contains_key("host/pump"), "{:?}", crates.keys());
-    for (folder, modules) in &crates {
-        assert_eq!(modules_in_circles(modules), [""; 0], "in {folder}");
-    }
+    let found = crates.iter().map(|(folder, modules)| (folder, modules_in_circles(modules)));
+    let circles = Vec::from_iter(found.filter(|(_, modules)| !modules.is_empty()));
+    assert!(circles.is_empty(), "these modules import each other: {circles:?}");
 }
 
 #[test]
