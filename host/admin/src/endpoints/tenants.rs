@@ -26,9 +26,11 @@ use crate::ports::AdminPorts;
 pub(crate) struct TenantsQuery {
     limit: Option<usize>,
     #[serde(default)]
+    #[param(pattern = r"^[^\x00]*$")]
     after: String,
     /// Only the names that contain this text, in any case.
     #[serde(default)]
+    #[param(pattern = r"^[^\x00]*$")]
     search: String,
     /// Only the tenants whose messages fail, or wait for a deployment, a resume or the end of a
     /// problem.

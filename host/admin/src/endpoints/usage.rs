@@ -25,9 +25,11 @@ pub(crate) struct PeriodQuery {
     /// The day after the last one. The default is the first of the next month.
     until: Option<Day>,
     /// Only this tenant.
+    #[param(pattern = r"^[^\x00]*$")]
     tenant: Option<String>,
     limit: Option<usize>,
     #[serde(default)]
+    #[param(pattern = r"^[^\x00]*$")]
     after: String,
 }
 
