@@ -1,9 +1,9 @@
 //! The two builds of the workspace, minimal and full. All test commands use one of these two,
 //! because any other selection of packages would make cargo compile many crates again.
 
-use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
+use std::{env, fs};
 
 use anyhow::{Context, Result};
 
@@ -21,6 +21,46 @@ fn only_in_full_build() -> Vec<String> {
 /// and the full build with them.
 const IN_BOTH_BUILDS: &[&str] =
     &["pumphouse", "pumphouse-conformance", "pumphouse-e2e", "pumphouse-fuzzing"];
+
+/// If this variable is set, the full build optimizes the host's core and its libraries. Their first
+/// build then takes much longer, so it pays only where the result is kept, as in CI's cache.
+const OPTIMIZE: &str = "PUMPHOUSE_TEST_OPTIMIZE";
+
+/// Large crates of which the tests run too little to be worth optimizing.
+const RARELY_RUN: &[&str] = &[
+    "aws-config",
+    "aws-lc-sys",
+    "aws-sdk-signin",
+    "aws-sdk-sns",
+    "aws-sdk-sso",
+    "aws-sdk-ssooidc",
+    "aws-sdk-sts",
+    "chrono-tz",
+    "google-cloud-pubsub",
+    "pulley-interpreter",
+    "rdkafka-sys",
+    "rocketmq-auth",
+    "rocketmq-client-rust",
+    "rocketmq-model",
+    "rocketmq-observability",
+    "rocketmq-protocol",
+    "rocketmq-runtime",
+    "rocketmq-transport",
+    "wast",
+];
+
+fn in_full_build() -> Vec<String> {
+    IN_BOTH_BUILDS.iter().map(|name| (*name).to_owned()).chain(only_in_full_build()).collect()
+}
+
+/// Cargo's settings for [`OPTIMIZE`]. Assertions and overflow checks stay on. The full build's own
+/// packages aren't optimized, because most of their code is tests.
+fn optimizing_settings() -> Vec<String> {
+    let skipped = RARELY_RUN.iter().map(|name| (*name).to_owned()).chain(in_full_build());
+    let skipped = skipped.map(|name| format!("profile.dev.package.{name}.opt-level=0"));
+    // Of the levels that optimize, "z" compiles fastest.
+    skipped.chain([r#"profile.dev.opt-level="z""#.to_owned()]).collect()
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Build {
@@ -40,8 +80,10 @@ impl Build {
                 command.args(only_in_full_build().iter().flat_map(|name| ["--exclude", name]));
             }
             Self::Full => {
-                command.args(IN_BOTH_BUILDS.iter().flat_map(|name| ["-p", name]));
-                command.args(only_in_full_build().iter().flat_map(|name| ["-p", name]));
+                command.args(in_full_build().iter().flat_map(|name| ["-p", name]));
+                if env::var_os(OPTIMIZE).is_some() {
+                    command.args(optimizing_settings().iter().flat_map(|it| ["--config", it]));
+                }
             }
         }
         command
