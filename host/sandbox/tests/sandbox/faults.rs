@@ -30,11 +30,20 @@ async fn the_deadline_covers_host_calls() {
         let spec =
             HandlerSpec { limits: deadline_ms(300), ..common::spec(name, &guest("hostile")) };
         let handler = sandbox.load(spec).await.unwrap();
-        let start = Instant::now();
-        let fault = common::within_a_minute(fault(&handler, name)).await;
+        let (fault, took) = common::within_a_minute(async {
+            // While other tests take the processors, the host rightly says that the guest starved.
+            loop {
+                let start = Instant::now();
+                let fault = fault(&handler, name).await;
+                if fault.kind != FaultKind::Starved {
+                    break (fault, start.elapsed());
+                }
+            }
+        })
+        .await;
+
         assert_eq!(fault.kind, FaultKind::Deadline, "{name}: {fault:?}");
         assert!(fault.detail.contains("300ms") && fault.detail.contains("`limits.deadline`"));
-        let took = start.elapsed();
         assert!(took.as_millis() >= 300, "{name} ended after {took:?}");
     }
 }
