@@ -39,6 +39,8 @@ pub(crate) fn dev(arguments: &Dev) -> Result<Exit> {
     logs::init()?;
     pumphouse_sandbox::raise_open_files();
 
+    // It must outlive the runtime, in which a host keeps reading the token's file.
+    let admin = Admin::bind()?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let exit = runtime.block_on(async {
         let mut stop = StopSignals::new()?;
@@ -47,7 +49,7 @@ pub(crate) fn dev(arguments: &Dev) -> Result<Exit> {
             // not be shown as an error.
             biased;
             () = stop.recv() => Ok(Exit::Done),
-            exit = run(arguments, sources) => exit,
+            exit = run(arguments, &admin, sources) => exit,
         }
     });
     runtime.shutdown_timeout(Duration::from_secs(1));
@@ -56,11 +58,10 @@ pub(crate) fn dev(arguments: &Dev) -> Result<Exit> {
 
 /// Runs the session until standard input ends. Inputs wait during a build, so a message that the
 /// user sends after saving a file reaches the new version.
-async fn run(arguments: &Dev, sources: Sources) -> Result<Exit> {
+async fn run(arguments: &Dev, admin: &Admin, sources: Sources) -> Result<Exit> {
     let (sender, mut inputs) = mpsc::channel(1);
     let address = http::listen(arguments.port, sender.clone()).await?;
     let mut watcher = Watcher::new(sources);
-    let admin = Admin::bind()?;
     let history = VecDeque::new();
     let mut session = Session { arguments, admin, host: None, history, has_written: false };
 
@@ -89,7 +90,7 @@ async fn run(arguments: &Dev, sources: Sources) -> Result<Exit> {
 
 struct Session<'a> {
     arguments: &'a Dev,
-    admin: Admin,
+    admin: &'a Admin,
     /// `None` until a build has succeeded.
     host: Option<LocalHost>,
     /// The last messages with their numbers, oldest first.
@@ -103,7 +104,7 @@ impl Session<'_> {
     /// write. Returns whether the new version runs.
     async fn rebuild(&mut self) -> bool {
         let started = Instant::now();
-        match LocalHost::build(self.arguments, &self.admin).await {
+        match LocalHost::build(self.arguments, self.admin).await {
             Ok(host) => {
                 self.has_written |=
                     self.host.replace(host).is_some_and(|old| old.may_have_written());
