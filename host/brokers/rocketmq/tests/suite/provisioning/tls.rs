@@ -15,10 +15,22 @@ async fn connect_over_tls(server: &RocketMq, tls: Tls) -> Rocketmq {
     Rocketmq::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection")
 }
 
+fn is_connect_timeout(error: &ProvisionError) -> bool {
+    error.is_retryable() && error.to_string().contains("transport.connection.timeout")
+}
+
 /// Creates a topic over TLS and publishes to it.
 async fn publish_over_tls(server: &RocketMq, tls: Tls) -> Result<String, ProvisionError> {
     let rocketmq = connect_over_tls(server, tls).await;
-    let sink = rocketmq.sink(destination("secret", Kind::Normal, Provision::Create)).await;
+    let until = Instant::now() + Duration::from_secs(60);
+    let sink = loop {
+        match rocketmq.sink(destination("secret", Kind::Normal, Provision::Create)).await {
+            // The client allows 3 s for a handshake. A new JVM on a busy machine can need more for
+            // its first one, and a host would try again too.
+            Err(error) if is_connect_timeout(&error) && Instant::now() < until => {}
+            result => break result,
+        }
+    };
     let message = Outgoing { body: "body".into(), ..Outgoing::default() };
     let result = match sink {
         Ok(sink) => Ok(sink.publish(message).await.expect("published")),
