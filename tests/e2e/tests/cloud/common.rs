@@ -114,6 +114,13 @@ pub(crate) fn block_on<F: Future>(future: F) -> F::Output {
     RUNTIME.block_on(future)
 }
 
+/// Replaces the line of [`Broker::section`] that lets the host create its queues.
+pub(crate) fn replace_provision(config: &str, line: &str) -> String {
+    let create = "provision = \"create\"";
+    assert!(config.contains(create), "{config}");
+    config.replace(create, line)
+}
+
 /// Like [`TestEnv::with_host`], with AWS credentials. The test servers don't check them.
 pub(crate) fn new_env(host: &str, config: &str) -> TestEnv {
     let mut env = TestEnv::with_host(host, config);

@@ -6,7 +6,7 @@ use pumphouse_e2e::script::{handler, reject_until_redriven};
 use pumphouse_e2e::{Host, TIMEOUT, TestEnv};
 use serde_json::{Value, json};
 
-use crate::common::{Broker, block_on};
+use crate::common::{Broker, block_on, replace_provision};
 use crate::sqs::fixture::{self, queue_arn, topic_arn};
 use crate::sqs::{ENDPOINT, Sqs, send};
 
@@ -149,9 +149,8 @@ fn a_function_for_sns_never_gets_an_envelope_by_mistake() {
     let topic = format!(", topic = '{queue}'");
     for (provision, source) in [("create", ""), ("create", &*topic), ("assume", &*topic)] {
         let env = sqs.env();
-        env.configure(
-            &config(&sqs, "sns", &queue, source).replace("\"create\"", &format!("{provision:?}")),
-        );
+        let line = format!("provision = {provision:?}");
+        env.configure(&replace_provision(&config(&sqs, "sns", &queue, source), &line));
         let host = env.start();
 
         send(&queue, "", &envelope);

@@ -6,7 +6,9 @@ use pumphouse_e2e::script::{done, done_after, handler, hang_once, reject, reject
 use pumphouse_e2e::{Host, Response, Signal, TIMEOUT, TestEnv, request, run};
 use serde_json::{Value, json};
 
-use crate::common::{Broker, RECEIVE_FAILED, RECOVERY_TIMEOUT, block_on, new_env};
+use crate::common::{
+    Broker, RECEIVE_FAILED, RECOVERY_TIMEOUT, block_on, new_env, replace_provision,
+};
 pub(crate) use crate::plans::a_shared_source_feeds_each_tenant_separately;
 
 /// Lists these tests for one broker.
@@ -221,7 +223,7 @@ pub(crate) fn validate_waits_until_the_queues_exist<B: Broker>() {
     let rehearsal = env.command("check", &["--connect"]).ok();
     assert!(rehearsal.stdout.contains("  will-create: "), "{rehearsal:#?}");
 
-    env.configure(&broker.config("10s", "").replace("provision = \"create\"", ""));
+    env.configure(&replace_provision(&broker.config("10s", ""), ""));
     let rehearsal = env.command("check", &["--connect"]);
     assert!(rehearsal.code == 78 && rehearsal.stdout.contains("  error: "), "{rehearsal:#?}");
     let mut host = env.spawn();
